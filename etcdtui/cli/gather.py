@@ -72,6 +72,7 @@ def _run_gather_command(options: argparse.Namespace) -> int:
 
 
 def _print_archive(archive: SavedArchive) -> None:
+    from etcdtui.cli.session import print_access_faults
     from etcdtui.model.assessment.assessment import assess_cluster
     from etcdtui.procedures.gather.readme import PRIVACY_NOTE
 
@@ -79,6 +80,7 @@ def _print_archive(archive: SavedArchive) -> None:
     print(wrap_for_terminal(f"{assessment.headline[0]}: {sanitize(assessment.health.summary, 1000)}"))
     for line in archive.missing:
         print(wrap_for_terminal(ColouredText(("? ", Tone.WARN), f"Not collected: {line}.")))
+    print_access_faults(archive.view, assessment.health.summary)
     print(f"Written to {path}")
     print(wrap_for_terminal(PRIVACY_NOTE))
     print(f"To open it, run:\n  etcdtui --from {shlex.quote(path)}")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config, require_usable_kubeconfig
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
-from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_member, open_cluster
+from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_member, open_cluster, print_access_faults
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.step_text import commands_to_json
 from etcdtui.terminal_output import ColouredText, Tone, wrap_for_terminal
@@ -65,6 +65,7 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
         else:
             for row in _format_rows(verdict):
                 print(wrap_for_terminal(row))
+            print_access_faults(view, " ".join((verdict.message, *(x.hint for x in verdict.obstacles))))
         return exit_code
 
 

@@ -18,6 +18,7 @@ from etcdtui.cli.session import (
     EXIT_PARTIAL,
     find_member,
     open_cluster,
+    print_access_faults,
     print_refusal,
     print_unread_sources,
     run_to_completion,
@@ -139,6 +140,8 @@ def plan_and_run(
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
+        if not as_json:
+            print_access_faults(cluster.view())
         if dry_run:
             print_plan(procedure, as_json=as_json)
             return EXIT_OK

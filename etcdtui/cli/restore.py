@@ -187,7 +187,7 @@ def _print_restore_refusal(
         if view.hosts:
             _print_advice(advice)
         print_lines(format_refusal_lines(refusal))
-        print_unread_sources(view)
+        print_unread_sources(view, str(refusal))
 
 
 def _advice_to_json(advice: RestoreAdvice) -> dict[str, Any]:

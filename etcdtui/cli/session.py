@@ -64,7 +64,7 @@ def open_cluster(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
 
 def list_members(view: ClusterView) -> tuple[Member, ...]:
     """Return the members. Raises NotAllowed if none is known yet."""
-    from etcdtui.model.cluster.health import advise_on_api_access
+    from etcdtui.model.cluster.access_advice import advise_on_connection
     from etcdtui.model.cluster.topology import find_external_manager
 
     if view.members.value and view.members.value.members:
@@ -78,7 +78,7 @@ def list_members(view: ClusterView) -> tuple[Member, ...]:
         )
     raise NotAllowed(
         "The member list is not available.",
-        advise_on_api_access(view) or Advice("To see why, run:", format_cli_command("status")),
+        advise_on_connection(view, Advice("To see why, run:", format_cli_command("status"))),
         code=Refusal.STALE_DATA,
     )
 
@@ -156,14 +156,25 @@ def print_refusal(refusal: NotAllowed, view: ClusterView, as_json: bool) -> None
         message = Advice(sanitize(str(refusal), 4000), log_hint)
         print(wrap_for_terminal(ColouredText(("refused   ", Tone.BAD), message)))
         print_lines(format_refusal_details(refusal))
-        print_unread_sources(view)
+        print_unread_sources(view, message)
 
 
-def print_unread_sources(view: ClusterView) -> None:
+def print_unread_sources(view: ClusterView, shown: str = "") -> None:
     from etcdtui.model.cluster.unread_sources import describe_unread_sources
 
     if unread := describe_unread_sources(view):
         print(wrap_for_terminal(ColouredText(("not read  ", Tone.WARN), sanitize(unread, 2000))))
+    print_access_faults(view, shown)
+
+
+def print_access_faults(view: ClusterView, shown: str = "") -> None:
+    """Print why hosts and stores cannot be reached, and the cure, unless the text ``shown`` has said so."""
+    from etcdtui.model.cluster.access_advice import list_access_faults
+
+    for fault in list_access_faults(view):
+        for label, text in (("cause     ", fault.cause), ("to fix    ", fault.cure)):
+            if text not in shown:
+                print(wrap_for_terminal(ColouredText((label, Tone.WARN), sanitize(text, 2000))))
 
 
 def check_names(kind: str, requested: Iterable[str], known_names: Sequence[str]) -> None:

@@ -24,6 +24,7 @@ from etcdtui.etcd.snapshot_stream import SNAPSHOT_REQUEST, decode_snapshot
 from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, translate_os_errors
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.storage.database_usage import SpaceUsage
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView
 from etcdtui.model.space.inventory import KeyInventory
@@ -98,7 +99,8 @@ def _open_temporary_snapshot(
     endpoint = view.choose_best_endpoint()
     if endpoint is None or endpoint.status.value is None:
         raise Unreachable(
-            f"No member of {view.name} is responding, so its data cannot be read.", fallback_hint
+            f"No member of {view.name} is responding, so its data cannot be read.",
+            Advice(advise_on_connection(view, ""), fallback_hint),
         )
     query_host = get_host(endpoint)
     if not _has_gateway(query_host, endpoint):

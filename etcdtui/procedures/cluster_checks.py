@@ -11,9 +11,9 @@ from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE
 from etcdtui.model.sources.unknown import Unknown, describe_unknown
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
@@ -39,7 +39,7 @@ def refuse_unconfirmed_member_list(view: ClusterView) -> CheckResult:
             ),
             Refusal.NO_QUORUM,
         )
-    return refuse_as_unknown(f"The member list cannot be confirmed now. {CONNECTION_ADVICE}")
+    return refuse_as_unknown(Advice("The member list cannot be confirmed now.", advise_on_connection(view)))
 
 
 @precheck(Refusal.STATE_CHANGED)

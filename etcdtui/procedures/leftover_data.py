@@ -10,6 +10,7 @@ from typing import ClassVar
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, describe_unknown, list_unknown
 from etcdtui.openshift.paths import Layout
@@ -105,7 +106,7 @@ def plan_leftover_move(
         if not facts_by_host:
             raise NotAllowed(
                 "No host has answered, so it is unknown whether there is old data.",
-                "Try again when one does.",
+                advise_on_connection(view),
                 code=Refusal.STALE_DATA,
             )
         unread = describe_unknown(list_unknown(*observed.values()))

@@ -19,6 +19,7 @@ from etcdtui.cli.session import (
     LIST_LOCATIONS_TIMEOUT,
     check_names,
     open_cluster,
+    print_access_faults,
     print_refusal,
     run_to_completion,
 )
@@ -202,6 +203,7 @@ def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | N
                 is_backup_row = index < len(view.known_backups)  # listing errors follow the table
                 wrap_column = header.index("WHERE") if is_backup_row else 0
                 print(wrap_for_terminal(line, column=wrap_column))
+            print_access_faults(view, " ".join(lines))
         last_verified = find_latest_verified_backup(view)
         is_protected = (
             last_verified is not None
@@ -249,6 +251,8 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
         ]
         for message in listing_errors:
             print_warning(f"{message} Nothing was removed there.")
+        if listing_errors and not as_json:
+            print_access_faults(cluster.view(), " ".join(listing_errors))
         if finished.ending is Ending.DONE:
             return EXIT_FAILED if listing_errors else EXIT_OK
         needs_confirmation = finished.ending is Ending.CANCELLED and not yes

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from etcdtui import text
 from etcdtui.advice_text import punctuate
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
+from etcdtui.model.cluster.access_advice import advise_on_connection, is_network_down
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.certificate_expiry import (
     SIGNER_CRITICAL_DAYS,
@@ -148,14 +149,10 @@ def _check_no_host_reachable(view: ClusterView) -> Finding | None:
         return None
     if any(host.access_method is not AccessMethod.SSH for host in view.hosts):
         return None  # the finding about the API covers them
-    is_network_down = bool(faults & {Fault.SILENT, Fault.UNREACHABLE})
-    if is_network_down:
-        step = "Check this machine's network and VPN, then the hosts' power."
-    else:
-        step = problems[0].hint or view.hints.choose_wording("Press Enter for details.", "")
+    step = advise_on_connection(view, view.hints.choose_wording("Press Enter for details.", ""))
     return Finding(
         FindingCode.NO_HOST_REACHABLE,
-        NO_NETWORK_FINDING_KEY if is_network_down else NO_LOGIN_FINDING_KEY,
+        NO_NETWORK_FINDING_KEY if is_network_down(view) else NO_LOGIN_FINDING_KEY,
         Severity.WARNING,
         f"No host is reachable over SSH ({problems[0].fault}).",
         make_rows("Error", *(problem.message for problem in problems)),

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.unread_sources import list_late_locks
-from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Obstacle
+from etcdtui.model.obstacles.obstacle import Obstacle
 from etcdtui.model.obstacles.situation import Situation
 from etcdtui.model.sources.unknown import Unknown, describe_unknown
 from etcdtui.text import join_with_and, sanitize
@@ -56,4 +57,4 @@ def require_no_running_job(situation: Situation) -> Iterator[Obstacle]:
         )
     if target_host is None or isinstance(view.observe_host(target_host), Unknown):
         reason = f"the host of {situation.label} is unreachable, so it was not checked for running backups"
-        yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE)
+        yield Obstacle.from_missing_data(reason, advise_on_connection(situation.view))

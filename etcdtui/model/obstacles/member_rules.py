@@ -8,13 +8,14 @@ from dataclasses import replace
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
 from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
-from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Acceptance, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation
 from etcdtui.model.obstacles.votes import describe_states, find_imminent_failure
 from etcdtui.model.sources.unknown import Unknown, UnknownReason
@@ -24,16 +25,22 @@ from etcdtui.text import format_duration, format_number, join_with_and
 def require_known_members(situation: Situation) -> Iterator[Obstacle]:
     rows = situation.health.members
     if not rows or not all(row.member.listed for row in rows):
-        yield Obstacle.from_missing_data("the member list is still unknown", CONNECTION_ADVICE)
+        yield Obstacle.from_missing_data(
+            "the member list is still unknown", advise_on_connection(situation.view)
+        )
 
 
 def require_current_member_list(situation: Situation) -> Iterator[Obstacle]:
     member_list = situation.view.members
     if member_list.read_at and member_list.get_if_fresh(situation.now, ETCDCTL_MAX_AGE_SECONDS) is None:
         age = format_duration(member_list.age(situation.now))
-        yield Obstacle.from_missing_data(f"the member list is {age} old", CONNECTION_ADVICE)
+        yield Obstacle.from_missing_data(
+            f"the member list is {age} old", advise_on_connection(situation.view)
+        )
     elif not member_list.read_at:
-        yield Obstacle.from_missing_data("the member list is still unknown", CONNECTION_ADVICE)
+        yield Obstacle.from_missing_data(
+            "the member list is still unknown", advise_on_connection(situation.view)
+        )
     else:
         yield from require_known_members(situation)
 
@@ -64,7 +71,7 @@ def require_running_target(situation: Situation) -> Iterator[Obstacle]:
     if row.state in (MemberState.DOWN, MemberState.UNRESPONSIVE, MemberState.UNSTARTED):
         yield Obstacle(code, state, member_ids=(row.member.id,))
     elif row.state is MemberState.UNKNOWN:
-        yield Obstacle(code, state, CONNECTION_ADVICE, kind=ObstacleKind.UNKNOWN)
+        yield Obstacle(code, state, advise_on_connection(situation.view), kind=ObstacleKind.UNKNOWN)
     elif row.state is MemberState.FOREIGN:
         yield Obstacle(code, state, cite_hint("Deal with that first", situation.diagnosis_hint))
     else:
@@ -142,7 +149,7 @@ def _report_states(situation: Situation, rows: Iterable[MemberHealth]) -> Iterat
         ids, state = (row.member.id,), describe_states([row])
         if row.state is MemberState.UNKNOWN or row.is_healthy:
             yield Obstacle.from_missing_data(
-                f"the state of {row.member.label} is unknown", CONNECTION_ADVICE, ids
+                f"the state of {row.member.label} is unknown", advise_on_connection(situation.view), ids
             )
         elif restarting_name and row.member.name == restarting_name and not row.is_voting:
             hint = Advice(
@@ -257,7 +264,7 @@ def _report_unread_host(view: ClusterView, row: MemberHealth) -> Iterator[Obstac
     if isinstance(facts, Unknown):
         reason = f"it is unknown whether {name} is about to fail, because its host was not read"
         yield Obstacle(
-            Refusal.STALE_DATA, reason, CONNECTION_ADVICE, kind=ObstacleKind.UNCHECKED, source=facts
+            Refusal.STALE_DATA, reason, advise_on_connection(view), kind=ObstacleKind.UNCHECKED, source=facts
         )
     elif (containers := find_unread_containers(view, row)) is not None:
         reason = f"it is unknown whether {name} keeps being restarted, because its containers were not read"

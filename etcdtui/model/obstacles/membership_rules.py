@@ -12,6 +12,7 @@ from etcdtui.advice_text import Advice
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
@@ -19,7 +20,7 @@ from etcdtui.model.cluster.member_state import MemberHealth, MemberState
 from etcdtui.model.cluster.quorum import Quorum, check_member_removal, compute_quorum
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
-from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
 from etcdtui.model.obstacles.quorum_rules import NO_QUORUM_REASON
 from etcdtui.model.obstacles.situation import Situation, join_labels, list_ids
 from etcdtui.model.obstacles.votes import describe_states, is_failed_voter
@@ -104,7 +105,7 @@ def require_fresh_quorum(situation: Situation) -> Iterator[Obstacle]:
     age = measure_view_age(view, situation.now)
     if age > MAX_VIEW_AGE_SECONDS:
         reason = f"the data about the members is {format_duration(age)} old"
-        yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE)
+        yield Obstacle.from_missing_data(reason, advise_on_connection(situation.view))
 
 
 def measure_view_age(view: ClusterView, now: float) -> float:
@@ -149,7 +150,7 @@ def require_quorum_after_removal(situation: Situation) -> Iterator[Obstacle]:
         return
     reason = f"{reason} ({describe_states(failed)})"
     if all(row.state is MemberState.UNKNOWN for row in failed):
-        yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE, list_ids(failed))
+        yield Obstacle.from_missing_data(reason, advise_on_connection(situation.view), list_ids(failed))
     else:
         hint = cite_hint(f"Repair {join_labels(failed)} first", situation.diagnosis_hint)
         yield Obstacle(Refusal.QUORUM_AT_RISK, reason, hint, list_ids(failed))

@@ -13,7 +13,6 @@ from etcdtui.model.cluster.invariants.checks import InvariantCheck
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.sources.unknown import Unknown
 
-CONNECTION_ADVICE = "Check the connection to the hosts, then try again."
 # A reason starts with one of these words or with a name, which is never capitalized.
 _OPENING_WORDS = frozenset({"a", "an", "it", "its", "no", "other", "quorum", "rollouts", "running", "the"})
 

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.obstacles.member_rules import accept_failing_peers
-from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation, join_labels, list_ids
 from etcdtui.model.obstacles.votes import (
     compute_dependable_quorum,
@@ -25,7 +26,9 @@ def require_quorum(situation: Situation) -> Iterator[Obstacle]:
     if situation.health.quorum.has_majority:
         return
     if unknown := [row for row in situation.voters if row.state is MemberState.UNKNOWN]:
-        yield Obstacle.from_missing_data(f"the state of {join_labels(unknown)} is unknown", CONNECTION_ADVICE)
+        yield Obstacle.from_missing_data(
+            f"the state of {join_labels(unknown)} is unknown", advise_on_connection(situation.view)
+        )
     else:
         hint = cite_hint("Diagnose a failed member first", situation.diagnosis_hint)
         yield Obstacle(Refusal.NO_QUORUM, NO_QUORUM_REASON, hint)
@@ -66,7 +69,7 @@ def require_quorum_without_hung_target(situation: Situation) -> Iterator[Obstacl
     elif unknown := [row for row in failed if row.state is MemberState.UNKNOWN]:
         # They may be part of a quorum that needs this member.
         reason = f"the state of {join_labels(unknown)} is unknown"
-        yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE, list_ids(unknown))
+        yield Obstacle.from_missing_data(reason, advise_on_connection(situation.view), list_ids(unknown))
     elif voting_count:
         reason = f"only {voting_count} of {quorum.voters} members vote without it ({quorum.needed} needed)"
         if failed:
@@ -87,7 +90,7 @@ def require_no_other_restart(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle.from_missing_data("the members may be electing a leader", "Try again.")
     elif unknown := [row for row in failed if row.state is MemberState.UNKNOWN]:
         reason = f"the state of {join_labels(unknown)} is unknown"
-        yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE, list_ids(unknown))
+        yield Obstacle.from_missing_data(reason, advise_on_connection(situation.view), list_ids(unknown))
 
 
 def require_spare_vote(situation: Situation) -> Iterator[Obstacle]:

@@ -106,7 +106,7 @@ class ClusterLogReader:
     def _require_ssh(self, name: str) -> None:
         host = self._find_host(name)
         if host.link.problem is not None:
-            raise Unreachable(host.link.problem.message)
+            raise Unreachable(host.link.problem.message, host.link.problem.hint)
         if host.access_method is not AccessMethod.SSH:
             raise Unreachable("The SSH connection was lost.")
 

@@ -230,7 +230,7 @@ def _build_summary(
 
 
 def find_store_problems(view: ClusterView, names: Sequence[str]) -> list[str]:
-    """Return the errors of those stores that cannot be listed.
+    """Return the errors of those stores that cannot be listed, with their cures.
 
     The upload to them will fail, but the backup is still worth taking.
     """
@@ -238,7 +238,7 @@ def find_store_problems(view: ClusterView, names: Sequence[str]) -> list[str]:
         location_view for location_view in view.locations if location_view.location.kind is LocationKind.STORE
     )
     return [
-        sanitize(str(store.copies.problem), 400)
+        sanitize(Advice(store.copies.problem.message, store.copies.problem.hint), 1000)
         for store in stores
         if store.location.name in names and store.copies.problem
     ]

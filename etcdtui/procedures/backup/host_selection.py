@@ -9,6 +9,7 @@ from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import (
@@ -108,7 +109,7 @@ def require_backup_possible(view: ClusterView, *, forced: bool = False) -> None:
     if health.level is HealthLevel.UNKNOWN or health.is_electing:
         raise NotAllowed(
             f"It is unknown whether {view.name} is healthy: {health.summary}",
-            "Wait until its members are shown, then try again.",
+            advise_on_connection(view, "Wait until its members are shown, then try again."),
             code=Refusal.STALE_DATA,
         )
     progressing = get_seen(view.platform.progressing_operators, ())  # if unknown, the plan says so
@@ -259,6 +260,7 @@ def assess_host(
             reason,
             HostObstacle.SSH if uses_ssh else HostObstacle.OTHER,
             is_unknown=host.link.problem.fault not in ACCESS_FAULTS,
+            remedy=advise_on_connection(view, ""),
         )
     if host.link.read_at is None:
         return UnsuitableHost(f"{host.name} has not answered yet", is_unknown=True)

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -26,6 +27,7 @@ from etcdtui.model.backups.retention import (
     RetentionRule,
     apply_retention_rule,
 )
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
@@ -166,7 +168,7 @@ def require_clocks_in_sync(view: ClusterView, locations: BackupLocations) -> Non
         raise NotAllowed(
             "No host's clock could be compared with this machine's. The age of backups is uncertain, so "
             "none are removed.",
-            "Try again when a host answers.",
+            advise_on_connection(view),
             code=Refusal.STALE_DATA,
         )
     for host in view.hosts:
@@ -320,8 +322,10 @@ class Pruner:
         if not get_cluster_identity(context.view()).etcd_id:
             return CheckResult(
                 False,
-                "No member has responded, so it is unknown which backups are this cluster's. "
-                "Try again when one does.",
+                Advice(
+                    "No member has responded, so it is unknown which backups are this cluster's.",
+                    advise_on_connection(context.view()),
+                ),
             )
         still_removable, exempt_note = self._find_removable(context)
         removable = [candidate for candidate in still_removable if candidate.key in self._confirmed_keys]

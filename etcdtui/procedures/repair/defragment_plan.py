@@ -28,7 +28,7 @@ from etcdtui.model.advice.risks import (
     make_version_defect_risk,
 )
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import advise_on_api_access
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.sources.problems import ACCESS_FAULTS
@@ -106,7 +106,7 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
                 )
         raise NotAllowed(
             "No member is reporting its database size.",
-            advise_on_api_access(view) or "See its findings.",
+            advise_on_connection(view, "See its findings."),
             code=Refusal.STALE_DATA,
         )
     for member_health in databases:

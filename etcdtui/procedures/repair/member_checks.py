@@ -7,9 +7,10 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import check_member_recovered
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
-from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, ObstacleKind, find_blocker
+from etcdtui.model.obstacles.obstacle import ObstacleKind, find_blocker
 from etcdtui.model.obstacles.table import get_repair_action
 from etcdtui.model.obstacles.votes import compute_dependable_quorum
 from etcdtui.openshift.host.repair_scripts import StaticPodState, build_state_script, parse_state
@@ -42,7 +43,7 @@ def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> Che
             f"The cause could not be confirmed on {decision.host}. {reason} Try again.", Refusal.STATE_CHANGED
         )
     if diagnosis.cause is Cause.CANNOT_PROBE:
-        return refuse_as_unknown(f"{diagnosis.headline}. {CONNECTION_ADVICE}")
+        return refuse_as_unknown(Advice(f"{diagnosis.headline}.", advise_on_connection(context.view())))
     # Only the host can tell a hung process from a frozen one, and their repair is the same.
     turned_out_frozen = decision.cause is Cause.HUNG and diagnosis.cause is Cause.FROZEN
     if diagnosis.cause is decision.cause or turned_out_frozen:

@@ -15,9 +15,9 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.defragmentation import NOSPACE, get_database_size
 from etcdtui.model.advice.space_advice import TARGET_QUOTA_RATIO
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.etcd_versions import can_delete_over_quota
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
@@ -45,7 +45,9 @@ def check_only_nospace_raised(context: StepContext) -> CheckResult:
     """Check that NOSPACE is the only raised alarm."""
     alarms_by_member = _read_alarms_by_member(context)
     if not alarms_by_member:
-        return refuse_as_unknown(f"No member is reporting its alarms. {CONNECTION_ADVICE}")
+        return refuse_as_unknown(
+            Advice("No member is reporting its alarms.", advise_on_connection(context.view()))
+        )
     raised = {alarm for alarms in alarms_by_member.values() for alarm in alarms}
     if raised == {NOSPACE}:
         return CheckResult(True, f"The {NOSPACE} alarm is raised.")

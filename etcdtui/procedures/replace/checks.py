@@ -19,6 +19,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.control_plane_size import count_node_members
 from etcdtui.model.cluster.failure_evidence import (
     OPERATOR_LAG_REASON,
@@ -39,7 +40,7 @@ from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.membership_rules import MAX_VIEW_AGE_SECONDS
-from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Action, ObstacleKind, find_blocker
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.sources.unknown import describe_unknown
 from etcdtui.procedures.cluster_checks import (
     advise_new_plan,
@@ -241,8 +242,11 @@ def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView)
         if assess_cluster(view).health.level is HealthLevel.NO_QUORUM:
             return refuse_unconfirmed_member_list(view)
         return refuse_as_unknown(
-            f"The member list is {format_duration(list_age)} old. Another member may have failed since, "
-            f"and the removal could cost quorum. {CONNECTION_ADVICE}",
+            Advice(
+                f"The member list is {format_duration(list_age)} old. Another member may have failed "
+                "since, and the removal could cost quorum.",
+                advise_on_connection(view),
+            ),
         )
     if other_cluster := _refuse_other_cluster(decision, member_list.cluster_id):
         return other_cluster

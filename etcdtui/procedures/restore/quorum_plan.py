@@ -20,6 +20,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import Procedure
@@ -161,7 +162,10 @@ def _require_lost_quorum(view: ClusterView) -> None:
         raise NotAllowed(
             f"It is unknown whether {view.name} has quorum. If it has, a quorum restore would "
             f"take the cluster down. {health.summary}",
-            "Restore access to the unreachable control plane nodes, or power them off.",
+            Advice(
+                "Restore access to the unreachable control plane nodes, or power them off.",
+                advise_on_connection(view, ""),
+            ),
             code=Refusal.STALE_DATA,
         )
     if health.level is not HealthLevel.NO_QUORUM:

@@ -41,6 +41,7 @@ class KeyRing:
     keys: list[tuple[str, paramiko.PKey]] = field(default_factory=list)
     encrypted_files: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    has_agent: bool = False
 
 
 def open_agent(path: str, connect_timeout: float) -> tuple[SocketAgent | None, str]:
@@ -63,7 +64,7 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
     the key files. If the agent holds none of the configured keys, the files come before its other keys, to
     save login attempts.
     """
-    ring = KeyRing()
+    ring = KeyRing(has_agent=agent is not None)
     agent_keys: tuple[AgentKey, ...] = agent.get_keys() if agent else ()
     from_files: list[tuple[str, paramiko.PKey]] = []
     configured_in_agent: list[tuple[str, paramiko.PKey]] = []

@@ -113,6 +113,8 @@ def _make_auth_error(
                 ShellCommand(f"ssh-add {ring.encrypted_files[0]}"),
             )
         )
+        if not ring.has_agent:
+            hints.append("A scheduled job has no agent, so set its identity to a key without a passphrase.")
     hints += ring.notes
     # sshd disconnects after too many attempts (MaxAuthTries).
     if cause and len(ring.keys) > 1:

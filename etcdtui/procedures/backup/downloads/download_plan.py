@@ -10,6 +10,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.backups.locations import Location, LocationKind
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown, list_unknown
@@ -45,7 +46,7 @@ class DownloadRequest:
             if gap := list_unknown(find_unlisted_locations(view).get(Location(LocationKind.HOST, self.host))):
                 raise NotAllowed(
                     f"Could not list the backups on {describe_unknown(gap)}.",
-                    "Try again when that host answers.",
+                    advise_on_connection(view, "Try again when that host answers."),
                     code=Refusal.STALE_DATA,
                 )
             raise NotAllowed(f"The backup {self.stamp} is no longer on {self.host}.", code=Refusal.NO_BACKUP)

@@ -46,7 +46,11 @@ def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> Ch
         except EtcdTuiError as exc:
             return CheckResult(
                 False,
-                f"{node.host} is unreachable by SSH: {exc.message} Restore access, or plan again.",
+                Advice(
+                    f"{node.host} is unreachable by SSH: {exc.message}",
+                    exc.hint,
+                    "Restore access, or plan again.",
+                ),
                 code=Refusal.NEEDS_SSH,
             )
     message = f"SSH works on {join_with_and([node.host for node in nodes])}."
