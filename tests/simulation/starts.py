@@ -448,8 +448,7 @@ def _fragment(world):
 
 
 def _fill_database(world):
-    world.cluster.set_database_size(live=48 * KIB, history=16 * KIB, free=100 * MIB)
-    world.cluster.raise_alarm("NOSPACE")
+    world.cluster.fill_database()
     return NospaceRequest
 
 
