@@ -68,12 +68,10 @@ def _run_recover_command(options: argparse.Namespace) -> int:
     if not options.namespace and not object_name:
         raise ConfigError("Nothing was selected to recover.", "Specify a namespace with -n, or a KIND/NAME.")
 
-    backup = resolve_last_to_stamp(options.backup, options)
-
     def make_request(cluster: Cluster) -> PlanRequest:
         from etcdtui.procedures.recover.plan import RecoverRequest
 
-        stamp = _resolve_backup_stamp(cluster, backup)
+        stamp = _resolve_backup_stamp(cluster, resolve_last_to_stamp(options.backup, cluster))
         return RecoverRequest(
             stamp,
             options.namespace,

@@ -88,7 +88,7 @@ def _run_restore_command(options: argparse.Namespace) -> int:
         )
     return show_restore_plan(
         load_cluster_config(options),
-        backup=options.backup and resolve_last_to_stamp(options.backup, options),
+        backup=options.backup,
         host=options.host,
         as_json=options.json,
         quorum=options.quorum,
@@ -120,6 +120,7 @@ def show_restore_plan(
     from etcdtui.stores.search import STAMP_PATTERN
 
     with open_cluster(config) as (cluster, operations):
+        backup = backup and resolve_last_to_stamp(backup, cluster)
         backup_error = None  # reported later, together with the advice
         try:
             if backup and not STAMP_PATTERN.fullmatch(backup) and os.path.exists(os.path.expanduser(backup)):

@@ -22,13 +22,17 @@ from etcdtui.model.advice.space_advice import advise_deletions, find_lowest_quot
 from etcdtui.model.advice.space_report import SpaceReport
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.storage.database_growth import estimate_growth
 from etcdtui.model.cluster.storage.database_usage import SpaceUsage, compare_groups
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.model.space.tree import SpaceTree, build_tree
-from etcdtui.procedures.backup.local_backups import ReadProgress, find_local_copy, require_local_snapshot
+from etcdtui.procedures.backup.local_backups import (
+    ReadProgress,
+    list_own_local_backups,
+    require_local_snapshot,
+)
 
 TREE_PHASE = "the list of keys"
 
@@ -104,15 +108,10 @@ def add_growth(report: SpaceReport, name: str, before: SpaceUsage) -> SpaceRepor
 
 def list_baselines(view: ClusterView, before: Backup | None = None) -> list[Backup]:
     """List the cluster's backups on this machine, newest first. With ``before``, only older ones."""
-    identity = get_cluster_identity(view)
-    backups = [
-        backup
-        for backup in view.known_backups
-        if find_local_copy(backup) and not backup.is_foreign_to(identity)
-    ]
+    backups = list_own_local_backups(view)
     if before is None:
         return backups
-    if before.is_foreign_to(identity):
+    if is_from_other_cluster(view, before):
         return []
     return [backup for backup in backups if (backup.taken_at or 0.0) < (before.taken_at or 0.0)]
 

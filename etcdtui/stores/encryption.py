@@ -137,7 +137,7 @@ def decrypt_file(
             raise CannotDecrypt(
                 f"{source} cannot be decrypted because it is damaged or truncated: "
                 f"{sanitize(str(exc), 160)}.",
-                "Fetch it from the store again, or take another backup.",
+                "Fetch it from the store again, or use another backup.",
             ) from exc
 
     def check_result(result: ManifestFile) -> None:

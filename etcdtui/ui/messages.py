@@ -117,5 +117,12 @@ class UndoRequested(Message):
     run_id: str
 
 
+@dataclass
+class BackupUnpacked(Message):
+    """The backup that was chosen for a restore is now on this machine."""
+
+    stamp: str
+
+
 class NodeRequested(Message):
     """The user wants to name a node to connect to."""

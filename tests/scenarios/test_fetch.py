@@ -100,15 +100,15 @@ def pack_truncated(content):
 
 
 @CI
-def test_restore_names_a_newer_packed_backup_until_it_is_fetched(start):
+def test_restore_asks_to_fetch_a_newer_packed_backup_and_then_uses_it(start):
     cluster, etcdtui, older = start("host")
     newer = take_cron_backup(cluster, NODE_2)
     pack_on_host(cluster, newer)
     etcdtui.wait(120)
-    plan = etcdtui.plan_restore()
-    gate = next(step.gate for step in plan.steps if step.key == "begin")
-    assert plan.decision.backup.stamp == older
-    assert all(f"fetch {newer}" in dict(rows)["Skipped"] for rows in (plan.summary, gate.facts))
+    with pytest.raises(NeedsFetch) as refusal:
+        etcdtui.plan_restore()
+    assert refusal.value.stamp == newer
+    assert etcdtui.plan_restore(backup=older).decision.backup.stamp == older
     etcdtui.complete(etcdtui.plan(FetchRequest(newer)))
     backup = etcdtui.plan_restore().decision.backup
     assert (backup.stamp, backup.skipped) == (newer, "")

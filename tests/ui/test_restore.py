@@ -7,6 +7,7 @@ import threading
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -14,6 +15,7 @@ from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.reader import JournalEntry, OperatorProcess, RunRecord
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
@@ -98,6 +100,36 @@ async def open_plan(driver: AppDriver) -> None:
     await open_backups(driver)
     await driver.press("enter", "enter")
     await driver.wait_until(lambda: driver.screen_name != "RestoreHostScreen")
+
+
+async def test_chosen_packed_backup_is_fetched_and_stays_selected_although_another_is_newer() -> None:
+    older = make_backup_copy(ago=90000, revision=300)
+    snapshot, resources = older.file_set.files
+    packed_files = (replace(snapshot, name=f"{snapshot.name}.gz"), resources)
+    packed = replace(older, file_set=replace(older.file_set, files=packed_files), manifest=None)
+
+    def make_survey(*copies) -> Survey:
+        view = remove_host_backups(views.make_healthy_view())
+        return make_restore_survey(
+            make_backup_copy(), *copies, view=view, surviving=make_survivors(900, 900, 900)
+        )
+
+    async with drive_restore(survey_result=make_survey(packed)) as driver:
+        driver.procedures.plan = plan = Mock(return_value=fakes.make_backup_plan())
+        await open_advice(driver)
+        await driver.press("enter", "down")
+        assert "Press Enter to unpack" in driver.text and "Press b" not in driver.text
+        await driver.press("enter")
+        await driver.wait_for_screen("ProcedureScreen")
+        assert plan.call_args.args[0] == FetchRequest(older.file_set.stamp)
+        driver.procedures.survey_result = make_survey(packed, older)
+        driver.time[0] += 2
+        await driver.press("enter")
+        await driver.emit([Finished(Ending.DONE, "Fetched.")])
+        await driver.wait_for_screen("RestoreBackupScreen")
+        page = driver.app.screen
+        assert [option.needs_fetch for option in page.offer.backups] == [False, False]
+        assert page.table.current.backup.stamp == older.file_set.stamp
 
 
 @pytest.mark.parametrize(

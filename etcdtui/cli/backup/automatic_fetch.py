@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
@@ -17,8 +17,9 @@ from etcdtui.guidance.refusals import Refusal
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.service import Operations
+
+T = TypeVar("T")
 
 
 def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
@@ -49,10 +50,10 @@ def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
             raise
 
 
-def plan_after_fetch(operations: Operations, plan: Callable[[], Procedure]) -> Procedure:
+def plan_after_fetch(operations: Operations, plan: Callable[[], T]) -> T:
     """Make a plan, and first fetch its backup if it asks for that. Raises NotAllowed.
 
-    A backup may turn out to be another cluster's once it has been read, and the plan may then ask for the next.
+    Once it is read, a backup may turn out to be another cluster's, and the plan may then ask for the next.
     """
     fetched: set[str] = set()
     while True:

@@ -95,7 +95,7 @@ def _backup_to_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
     from etcdtui.model.backups.origin import identify_origin
     from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 
-    ownership = identify_origin(backup.manifest, get_cluster_identity(view))
+    ownership = identify_origin(backup.description, get_cluster_identity(view))
     return {
         "stamp": backup.stamp,
         "taken": backup.taken_at,
@@ -103,6 +103,7 @@ def _backup_to_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
         "revision": backup.revision,
         "proven": backup.is_verified,
         "complete": backup.is_complete,
+        "packed": backup.is_packed,
         "possibly_dirty": backup.dirty,
         "off_cluster": backup.is_off_cluster,
         "foreign": ownership.is_foreign,

@@ -1,45 +1,96 @@
-"""Finds the backup that the argument ``last`` stands for."""
+"""Finds the backup that the argument ``last`` stands for.
+
+That is ``find_last_backup`` of the cluster's view. Commands that only read a file first search this machine
+for the same result, so that they need no cluster while it has a verified backup.
+"""
 
 from __future__ import annotations
 
 import argparse
 import os
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from etcdtui.advice_text import Advice
+from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
+from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.guidance.current_hints import format_cli_command
-from etcdtui.text import join_with_and
+from etcdtui.terminal_output import print_wrapped
+from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
+    from etcdtui.model.backups.locations import Backup
     from etcdtui.model.backups.manifest import Manifest
+    from etcdtui.monitoring import Cluster
     from etcdtui.stores.search import SearchDirectories, SharedDirectory
 
 LAST_BACKUP = "last"
-LAST_BACKUP_HELP = "last for the newest verified backup on this machine"
+LAST_BACKUP_HELP = "last for the newest verified backup on this machine, or else the newest anywhere"
 
 
 def resolve_last_to_path(argument: str, options: argparse.Namespace) -> str:
-    """Return the snapshot that ``last`` stands for, and any other argument unchanged. Raises ConfigError.
+    """Return the snapshot that ``last`` stands for, and any other argument unchanged.
 
-    A file or directory that is really called ``last`` takes precedence.
+    Raises ConfigError, and the errors of a fetch.
     """
-    if argument != LAST_BACKUP or os.path.exists(argument):
+    if not _means_last_backup(argument):
         return argument
-    return str(find_last_reliable_backup(*find_search_scope(options)))
+    directories, cluster_name, openshift_id = find_search_scope(options)
+    try:
+        return str(find_last_reliable_backup(directories, cluster_name, openshift_id))
+    except ConfigError:
+        if not cluster_name:
+            raise
+    with open_cluster(load_cluster_config(options)) as (cluster, operations):
+        return str(plan_after_fetch(operations, lambda: _require_last_snapshot(cluster)))
 
 
-def resolve_last_to_stamp(argument: str, options: argparse.Namespace) -> str:
-    """Like ``resolve_last_to_path``, but return the time stamp, for a lookup among one cluster's backups."""
-    from etcdtui.stores.search import STAMP_PATTERN
+def resolve_last_to_stamp(argument: str, cluster: Cluster) -> str:
+    """Return the stamp that ``last`` stands for, and any other argument unchanged. Raises ConfigError."""
+    return _choose_last_backup(cluster).stamp if _means_last_backup(argument) else argument
 
-    resolved = resolve_last_to_path(argument, options)
-    stamp = STAMP_PATTERN.search(Path(resolved).name)
-    return stamp[0] if stamp and resolved != argument else resolved
+
+def _means_last_backup(argument: str) -> bool:
+    """A file or directory that is really called ``last`` takes precedence."""
+    return argument == LAST_BACKUP and not os.path.exists(argument)
+
+
+def _choose_last_backup(cluster: Cluster) -> Backup:
+    """Also tell the user about a newer backup that is passed over. Raises ConfigError."""
+    from etcdtui.model.advice.backup_proposal import find_last_backup, find_proposed_backup
+    from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
+
+    view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
+    last, newest = find_last_backup(view), find_proposed_backup(view)
+    if last is None:
+        raise ConfigError(
+            qualify_missing_backup(view, f"No usable backup of {sanitize(view.name)} was found"),
+            Advice("Specify a file, or list all backups:", format_cli_command("backups")),
+        )
+    if newest is not None and newest.stamp != last.stamp:
+        locations = sanitize(join_with_and(newest.location_labels))
+        print_wrapped(
+            f"Using {last.stamp}, the newest verified backup on this machine. The backup {newest.stamp} "
+            f"({locations}) has newer data. To use that one, give its time stamp instead of last.",
+            sys.stderr,
+        )
+    return last
+
+
+def _require_last_snapshot(cluster: Cluster) -> Path:
+    """Raises ConfigError, and NeedsFetch unless this machine has its plain files."""
+    from etcdtui.procedures.backup.downloads.fetch_plan import make_fetch_refusal
+    from etcdtui.procedures.backup.local_backups import find_local_copy, require_local_snapshot
+
+    backup = _choose_last_backup(cluster)
+    if find_local_copy(backup) is None:
+        raise make_fetch_refusal(backup)
+    return require_local_snapshot(backup)
 
 
 def resolve_last_to_search(
@@ -99,6 +150,8 @@ def find_last_reliable_backup(directories: SearchDirectories, cluster: str, open
     backups.sort(key=lambda backup: (backup.manifest.taken_at, backup.path.name), reverse=True)
     for manifest, snapshot, directory in backups:
         if isinstance(directory, Path):
+            if openshift_id and manifest.openshift_id not in ("", openshift_id):
+                continue  # another cluster may have the same name
             is_own_external = manifest.is_external and openshift_id in ("", manifest.openshift_id)
             if cluster in ("", manifest.cluster) or is_own_external:
                 return snapshot
@@ -109,7 +162,7 @@ def find_last_reliable_backup(directories: SearchDirectories, cluster: str, open
     in_directories = f", in {join_with_and(searched)}" if searched else ""
     raise ConfigError(
         f"There is no verified backup{of_cluster} on this machine{in_directories}.",
-        Advice("Specify a file, or take a backup:", format_cli_command("backup")),
+        "Specify a file, or select a cluster to search its hosts and stores too.",
     )
 
 

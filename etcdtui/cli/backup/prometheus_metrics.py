@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.local_files import PART_SUFFIX, LocalFileError, translate_os_errors
 from etcdtui.model.backups.locations import Backup, Location, LocationKind
-from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster, list_own_backups
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.terminal_output import print_line
 from etcdtui.text import sanitize
@@ -183,7 +183,7 @@ def _list_locations(view: ClusterView) -> Iterator[tuple[Location, bool]]:
 
 def _find_last_verified(view: ClusterView, location: Location) -> Backup | None:
     """Return the newest reliable backup in ``location`` that is known to be from this cluster."""
-    for backup in view.known_backups:
+    for backup in list_own_backups(view):
         copy = backup.find_copy(location)
         if copy is None or not copy.is_verified or backup.dirty or backup.age(view.now) is None:
             continue  # an unreliable backup must not suppress the alert

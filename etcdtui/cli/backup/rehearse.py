@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import Advice
 from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
-from etcdtui.cli.backup.last_backup import LAST_BACKUP, find_last_reliable_backup, find_search_scope
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, find_search_scope, resolve_last_to_path
 from etcdtui.cli.backup.verify_text import OUTCOME_SYMBOLS, format_check
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import Cancelled, ConfigError, DamagedBackup, EtcdTuiError
@@ -50,8 +50,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "what",
         metavar="last|STAMP|DIR|FILE",
-        help="the newest verified backup on this machine, a time stamp from etcdtui backups, a directory "
-        "or a snapshot file",
+        help=f"a snapshot file, a directory, a time stamp from etcdtui backups, or {LAST_BACKUP_HELP}",
     )
     command.add_argument(
         "--etcd-dir", type=parse_local_path, metavar="DIR", help="use the etcd and etcdutl in this directory"
@@ -68,19 +67,20 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
         try:
             fetch_if_missing(options.what, options)
+            source = resolve_last_to_path(options.what, options)
         except DamagedBackup as damage:
             result = make_rejected_result(Path(damage.source), DamagedDatabase(damage.message, damage.hint))
             if not options.json:
                 _print_result(result)
             return _report_results([result], metrics, as_json=options.json)
         return rehearse_backups(
-            options.what, lambda: find_search_scope(options), options.etcd_dir, metrics, as_json=options.json
+            source, lambda: find_search_scope(options)[0], options.etcd_dir, metrics, as_json=options.json
         )
 
 
 def rehearse_backups(
     source: str,
-    get_search_scope: Callable[[], tuple[SearchDirectories, str, str]],
+    get_directories: Callable[[], SearchDirectories],
     etcd_dir: Path | None,
     metrics: prometheus_metrics.MetricsFile,
     *,
@@ -99,7 +99,7 @@ def rehearse_backups(
     results: list[RehearsalResult] = []
     stop = threading.Event()
     with _stop_on_signals(stop):
-        for path, display_path, error in _find_snapshots(source, get_search_scope):
+        for path, display_path, error in _find_snapshots(source, get_directories):
             try:
                 if error:
                     result = rehearsal.make_rejected_result(display_path, error)
@@ -140,7 +140,7 @@ def _report_results(
 
 
 def _find_snapshots(
-    source: str, get_search_scope: Callable[[], tuple[SearchDirectories, str, str]]
+    source: str, get_directories: Callable[[], SearchDirectories]
 ) -> Iterator[tuple[Path, Path, EtcdTuiError | None]]:
     """Yield each snapshot with its display path and, if it cannot be read, the error.
 
@@ -148,12 +148,6 @@ def _find_snapshots(
     """
     from etcdtui.stores.search import find_local_backups, open_archive
 
-    def get_directories() -> SearchDirectories:
-        directories, _, _ = get_search_scope()
-        return directories
-
-    if source == LAST_BACKUP:
-        source = str(find_last_reliable_backup(*get_search_scope()))
     for match in find_local_backups(source, get_directories):
         try:
             with open_archive(match) as backups:

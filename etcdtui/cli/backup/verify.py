@@ -69,13 +69,14 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 def _run_verify_command(options: argparse.Namespace) -> int:
     try:
         fetch_if_missing(options.what, options)
+        search = resolve_last_to_search(options.what, options)
     except DamagedBackup as damage:
         result = FileVerification(Path(damage.source), False, str(damage))
         if not options.json:
             _print_result(result)
         return _report_results([result], as_json=options.json, contents=options.contents)
     return verify_backups(
-        *resolve_last_to_search(options.what, options),
+        *search,
         as_json=options.json,
         etcd_hash=options.hash,
         contents=options.contents,

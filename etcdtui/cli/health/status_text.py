@@ -360,6 +360,7 @@ def _backup_to_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
         "stamp": backup.stamp,
         "taken_at": backup.taken_at,
         "complete": backup.is_complete,
+        "packed": backup.is_packed,
         "proven": backup.is_verified,
         "off_cluster": backup.is_off_cluster,
         "foreign": is_from_other_cluster(view, backup),

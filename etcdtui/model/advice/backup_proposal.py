@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from etcdtui.model.backups.locations import Backup, BackupCopy
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import (
     find_unavailable_locations,
     is_from_other_cluster,
@@ -21,11 +21,32 @@ def find_proposed_backup(view: ClusterView, *, without: Backup | None = None) ->
     return find_best_backup(view, (backup for backup in regular if backup is not without))
 
 
+def find_last_backup(view: ClusterView) -> Backup | None:
+    """Return the newest verified, unforced backup on this machine, or else the proposed one."""
+    verified_here = (
+        backup
+        for backup in list_own_backups(view)
+        for copy in backup.copies
+        if copy.location == LOCAL_MACHINE and copy.is_verified and not (copy.encrypted or backup.dirty)
+    )
+    return next(verified_here, None) or find_proposed_backup(view)
+
+
 def find_best_backup(view: ClusterView, backups: Iterable[Backup]) -> Backup | None:
     """Return the one with the newest data among those that can be restored now. They come newest first."""
     own_ids = set(map(id, list_own_backups(view)))
     usable = [backup for backup in backups if id(backup) in own_ids and list_usable_copies(view, backup)]
     return _find_newest_data(view, _list_undoubted(view, usable) or usable)
+
+
+def list_restore_choices(view: ClusterView) -> tuple[Backup, ...]:
+    """Return what a restore lists: also those that it refuses, but an unpacked backup only once."""
+    own_ids = set(map(id, list_own_backups(view)))
+    return tuple(
+        backup
+        for backup in view.known_backups
+        if not backup.is_packed or id(backup) in own_ids or is_from_other_cluster(view, backup)
+    )
 
 
 def find_unreachable_newer_backup(view: ClusterView, chosen: Backup) -> Backup | None:

@@ -6,7 +6,11 @@ from enum import Enum, auto
 
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.verification import REHEARSAL_CHECK
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import (
+    find_latest_verified_backup,
+    is_from_other_cluster,
+    list_own_backups,
+)
 from etcdtui.model.cluster.view import ClusterView
 
 MAX_REHEARSED_AGE_SECONDS = 31 * 86400.0  # of the last backup that was rehearsed
@@ -23,7 +27,9 @@ class RehearsalState(Enum):
 
 def find_last_rehearsed_backup(view: ClusterView) -> Backup | None:
     """Return the most recently taken backup of this cluster that passed or failed a rehearsal."""
-    own_backups = (backup for backup in view.known_backups if is_from_other_cluster(view, backup) is False)
+    own_backups = (
+        backup for backup in list_own_backups(view) if is_from_other_cluster(view, backup) is False
+    )
     return next(
         (backup for backup in own_backups if backup.failed_rehearsal or _has_passed_rehearsal(backup)), None
     )

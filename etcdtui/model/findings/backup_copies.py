@@ -19,6 +19,7 @@ from etcdtui.model.cluster.storage.backup_inventory import (
     find_latest_current_backup,
     find_latest_verified_backup,
     is_from_before_restore,
+    list_own_backups,
 )
 from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source
 from etcdtui.model.cluster.view import ClusterView
@@ -65,7 +66,7 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
             advise_taking_backup(view, health),
         )
     elif _get_backup_age(view, latest) > view.max_backup_age:
-        newest = view.known_backups[0]  # verified or not
+        newest = list_own_backups(view)[0]  # verified or not
         evidence = (
             EvidenceRow(
                 "Age",
@@ -116,10 +117,12 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
         listing.location.label for listing in _list_non_host_locations(view) if not listing.is_listed
     ]
 
+    backups = list_own_backups(view)
     future_backup = next(
-        (backup for backup in view.known_backups if backup.is_verified and backup.age(view.now) is None), None
+        (backup for backup in backups if backup.is_verified and backup.age(view.now) is None), None
     )
-    complete_backup = next((backup for backup in view.known_backups if backup.is_complete), None)
+    newest = next(iter(backups), None)
+    step = advise_taking_backup(view, health)
     if future_backup is not None:
         code = FindingCode.BACKUP_AGE_UNKNOWN
         summary = "The last verified backup is dated in the future; its age is unknown."
@@ -127,20 +130,33 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
             EvidenceRow("Backup", _describe_backup_locations(future_backup)),
             COMPARE_CLOCKS_NOTE,
         )
-    elif complete_backup is None:
+    elif newest is None:
         code = FindingCode.BACKUP_MISSING
         summary = describe_no_backup_found(view)
         evidence = make_rows("Hosts", describe_searched_directories(view))
+        if any(backup.has_both_files for backup in view.known_backups):
+            evidence += make_rows("Note", "The backups that were found are from another cluster.")
     else:
         code = FindingCode.BACKUP_UNVERIFIED
-        is_forced = complete_backup.dirty and complete_backup.is_verified
+        is_forced = newest.dirty and newest.is_verified
         summary = "Only forced backups have been verified." if is_forced else "No backup has been verified."
-        evidence = make_rows("Latest backup", _describe_backup_locations(complete_backup))
+        packed_note = " (packed)" if newest.is_packed else ""
+        evidence = make_rows("Latest backup", _describe_backup_locations(newest) + packed_note)
     evidence += make_rows("Not reached", text.join_with_and(unreachable))
-    step = advise_taking_backup(view, health)
     if code is not FindingCode.BACKUP_MISSING:
-        step = make_manual_step(step.message)  # the user may rather verify the one that exists
+        step = make_manual_step(step.message)
+    if unverified := find_backup_to_verify(view):
+        command = view.hints.format_cli_command("verify", unverified.stamp)
+        step = make_manual_step(Advice("To verify the latest one, run:", command))
     return Finding(code, "backup", Severity.WARNING, summary, evidence, step)
+
+
+def find_backup_to_verify(view: ClusterView) -> Backup | None:
+    """Return the newest backup if it is recent and lacks only a verification. No new one is needed then."""
+    newest = next(iter(list_own_backups(view)), None)
+    if newest is None or newest.is_verified or newest.dirty or not newest.is_usable:
+        return None
+    return newest if _get_backup_age(view, newest) <= view.max_backup_age else None
 
 
 def check_unavailable_locations(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -231,7 +247,7 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
                 ),
                 label,
             )
-    dirty = _find_dirty_backups(IdentityKey(view.known_backups))
+    dirty = _find_dirty_backups(IdentityKey(list_own_backups(view)))
     if dirty:
         described_backups = [
             f"{backup.stamp} ({text.join_with_and(backup.location_labels)})" for backup in dirty
@@ -261,11 +277,7 @@ def _find_faulty_copies(
 ) -> tuple[tuple[BackupCopy, ...], tuple[BackupCopy, ...]]:
     """Return the incomplete copies and the copies with a wrong manifest. The result is cached per listing."""
     with_files = [copy for copy in copies.value if copy.file_set.files]  # skip orphaned manifests
-    incomplete = tuple(
-        copy
-        for copy in with_files
-        if not copy.is_complete and not copy.file_set.writing and not copy.file_set.compressed_snapshot
-    )
+    incomplete = tuple(copy for copy in with_files if not copy.has_both_files and not copy.file_set.writing)
     mismatched = tuple(
         copy
         for copy in with_files

@@ -8,11 +8,11 @@ from etcdtui import text
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
-from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
-from etcdtui.model.cluster.storage.backup_inventory import describe_searched_directories
+from etcdtui.model.cluster.storage.backup_inventory import describe_searched_directories, list_own_backups
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
@@ -47,33 +47,29 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
     inspected_hosts = [host for host in view.hosts if host.facts.value is not None]
     if not inspected_hosts:
         return
-    complete = [backup for backup in view.backups if backup.is_complete and not backup.dirty]
-    if not complete:
-        has_forced_backup = any(backup.is_complete for backup in view.backups)
+    backups = list_own_backups(view)
+    unforced = [backup for backup in backups if not backup.dirty]
+    if not unforced:
         unreachable = [host.name for host in view.hosts if host.facts.value is None]
 
         yield Finding(
             FindingCode.BACKUP_MISSING,
             "backup",
             Severity.WARNING,
-            "Only forced backups were found." if has_forced_backup else describe_no_backup_found(view),
+            "Only forced backups were found." if backups else describe_no_backup_found(view),
             make_rows("Hosts", describe_searched_directories(view))
             + make_rows("Not reached", text.join_with_and(unreachable)),
             advise_taking_backup(view, health),
         )
         return
-    ages = []
-    for backup in complete:
-        backup_age = compute_backup_age(backup.taken_at, view.now)
-        if backup_age is not None:
-            ages.append((backup_age, backup))
+    ages = [(age, backup) for backup in unforced if (age := backup.age(view.now)) is not None]
     if not ages:
         yield Finding(
             FindingCode.BACKUP_AGE_UNKNOWN,
             "backup",
             Severity.WARNING,
             "The last backup is dated in the future; its age is unknown.",
-            (EvidenceRow("Backup", f"{complete[0].stamp} on {complete[0].host}"), COMPARE_CLOCKS_NOTE),
+            (EvidenceRow("Backup", _describe_host_backup(unforced[0])), COMPARE_CLOCKS_NOTE),
             make_manual_step(advise_taking_backup(view, health).message),
         )
         return
@@ -90,10 +86,14 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
             view.hints.format_instruction(WriteKey.BACKUP, f"take one and copy it off{delay}", view.read_only)
         )
     evidence = (
-        EvidenceRow("Backup", f"{latest.stamp} on {latest.host}"),
+        EvidenceRow("Backup", _describe_host_backup(latest)),
         EvidenceRow("Risk", "A backup on a host is lost with that host."),
     )
     yield Finding(code, "backup", severity, summary, evidence, step)
+
+
+def _describe_host_backup(backup: Backup) -> str:
+    return f"{backup.stamp} on {text.join_with_and(backup.location_labels)}"
 
 
 def describe_no_backup_found(view: ClusterView) -> str:

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.storage.backup_inventory import (
     find_latest_verified_backup,
     is_from_before_restore,
     is_from_other_cluster,
+    list_own_backups,
 )
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Obstacle
@@ -71,7 +72,7 @@ def _find_newest_backup(view: ClusterView) -> Backup | None:
 def _list_off_cluster_backups(view: ClusterView) -> list[Backup]:
     return [
         backup
-        for backup in view.known_backups
+        for backup in list_own_backups(view)
         if backup.is_off_cluster and not backup.dirty and is_from_other_cluster(view, backup) is False
     ]
 

@@ -21,7 +21,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.contents import ContentSummary
 from etcdtui.model.backups.diff import Differences, list_differences
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
-from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.procedures.backup.verification import BackupVerification, verify_backup
@@ -85,12 +85,8 @@ def find_local_copy(backup: Backup) -> BackupCopy | None:
 
 
 def list_own_local_backups(view: ClusterView) -> list[Backup]:
-    """List the complete backups on this machine, newest first, except those of another cluster."""
-    return [
-        backup
-        for backup in view.known_backups
-        if backup.is_complete and find_local_copy(backup) and not is_from_other_cluster(view, backup)
-    ]
+    """List this cluster's backups whose plain files are on this machine, newest first."""
+    return [backup for backup in list_own_backups(view) if find_local_copy(backup)]
 
 
 def require_local_snapshot(backup: Backup) -> Path:

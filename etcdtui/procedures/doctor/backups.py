@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals, find_last_rehearsed_backup
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, LocationKind
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
 from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.backup_copies import check_latest_verified_backup
+from etcdtui.model.findings.backup_copies import check_latest_verified_backup, find_backup_to_verify
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
 from etcdtui.text import format_duration
@@ -39,6 +39,11 @@ def check_backups(view: ClusterView) -> list[DoctorResult]:
     elif finding is None or listing_incomplete:
         message = "No recent backup found, but some locations were not listed."
         result = DoctorResult(Topic.BACKUP, DoctorCode.NO_ANSWER, message, blocked=blocked)
+    elif last_verified is None and (unverified := find_backup_to_verify(view)):
+        code, commands = DoctorCode(finding.code.value), (("etcdtui", "verify", unverified.stamp),)
+        result = DoctorResult(
+            Topic.BACKUP, code, finding.summary, "Verify the latest:", commands, blocked=blocked
+        )
     else:
         code = DoctorCode(finding.code.value)
         result = DoctorResult(
@@ -51,11 +56,7 @@ def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
     """Check that the most recently taken backup with a rehearsal passed it and is not too old."""
     rehearsed = find_last_rehearsed_backup(view)
     local_copy = last_verified.find_copy(LOCAL_MACHINE)
-    is_in_store = any(
-        copy.is_verified and copy.location.kind is LocationKind.STORE for copy in last_verified.copies
-    )
-    # `etcdtui fetch` only downloads from stores, so a backup that is only on a host has to be taken again.
-    download_commands = (("etcdtui", "fetch", last_verified.stamp),) if is_in_store else _BACKUP_COMMANDS
+    download_commands = (("etcdtui", "fetch", last_verified.stamp),)
     preparation = () if local_copy is not None and local_copy.is_verified else download_commands
     rehearse_command = ("etcdtui", "rehearse", "last")
     commands = (*preparation, rehearse_command)

@@ -19,8 +19,12 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_best_backup, find_proposed_backup
 from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.backups.origin import identify_origin
-from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity, is_from_other_cluster
-from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
+from etcdtui.model.cluster.storage.backup_inventory import (
+    get_cluster_identity,
+    is_from_other_cluster,
+    list_own_backups,
+)
+from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations, qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown, list_unknown
 from etcdtui.procedures.backup.downloads.fetch_plan import find_backup_by_stamp, make_fetch_refusal
@@ -103,9 +107,10 @@ class RecoverRequest:
                 raise NotAllowed(
                     message, "Check the backup directory, then try again.", code=Refusal.STALE_DATA
                 )
-            message = f"No usable backup of {view.name} is on this machine."
             raise NotAllowed(
-                message, Advice("Download one:", punctuate(format_download_hint())), code=Refusal.NO_BACKUP
+                qualify_missing_backup(view, f"No usable backup of {view.name} was found"),
+                Advice("To list all backups, run:", format_cli_command("backups")),
+                code=Refusal.NO_BACKUP,
             )
         for stamp in stamps:
             source = find_recovery_source(view, stamp)
@@ -124,9 +129,9 @@ class RecoverRequest:
 def _list_usable_local_stamps(view: ClusterView) -> list[str]:
     """List the stamps of this cluster's backups that have a usable copy on this machine."""
     stamps = []
-    for backup in view.known_backups:
+    for backup in list_own_backups(view):
         copy = backup.find_copy(LOCAL_MACHINE)
-        if copy and copy.is_usable and not is_from_other_cluster(view, backup):
+        if copy and copy.is_usable:
             stamps.append(backup.stamp)
     return stamps
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
+from etcdtui.model.advice.backup_proposal import list_restore_choices
 from etcdtui.model.advice.restore_advice import RestoreAdvice, SurvivorOffer, add_first_repair, advise_restore
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.storage.surviving_data import Survivor
@@ -33,7 +34,7 @@ def advise_on_survey(survey: Survey, backups: Sequence[Backup] | None = None) ->
         others = tuple(_make_offer(survey, other) for other in databases if other.host != survivor.host)
         offer = replace(_make_offer(survey, survivor), others=others)
     advice = advise_restore(
-        view, survey.data.databases, view.known_backups if backups is None else backups, offer
+        view, survey.data.databases, list_restore_choices(view) if backups is None else backups, offer
     )
     if survivor is not None and advice.survivor_offer and _has_later_restore(survey, survivor):
         advice = replace(advice, prefers_survivor=True)  # its plan asks which cluster is to go on

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from etcdtui.advice_text import Advice
 from etcdtui.errors import NeedsFetch, NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.backup_proposal import find_proposed_backup
+from etcdtui.model.advice.backup_proposal import find_proposed_backup, list_restore_choices
 from etcdtui.model.advice.restore_advice import RestoreAdvice
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.locations import Backup
@@ -79,7 +79,7 @@ def build_restore_options(survey: Survey, unfinished_message: str = "") -> Resto
     proposed_backup = find_proposed_backup(view)
     backups = [
         _make_backup_option(survey, backup, gap, backup is proposed_backup)
-        for backup, gap in zip(view.known_backups, advice.gaps, strict=True)
+        for backup, gap in zip(list_restore_choices(view), advice.gaps, strict=True)
     ]
     if proposed := next((option for option in backups if option.proposed), None):
         backups = [replace(option, is_only_older=_is_only_older(option, proposed)) for option in backups]

@@ -189,9 +189,10 @@ def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Ite
     is_verified = False
     if any(copy.file_set.writing for copy in backup.copies):
         yield make_warning("This backup is still being written and cannot be used yet.")
-    elif backup.is_packed:
-        yield make_warning("Its snapshot is packed. Press b to make a plain copy here and verify it.")
-    elif not backup.is_complete:
+    elif backup.is_packed and not backup.is_damaged:
+        unpack_hint = " Press b to make a plain copy here and verify it." if verify_hint else ""
+        yield make_warning(f"Its snapshot is packed.{unpack_hint}")
+    elif not backup.has_both_files:
         yield make_warning("This backup is incomplete: a restore needs both files in full.", Role.BAD)
     elif backup.is_damaged:
         damage = next(copy.damage for copy in backup.copies if copy.damage)
@@ -212,7 +213,7 @@ def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Ite
         yield make_warning("OpenShift took it before an update, so it may be from an earlier release.")
     elif backup.dirty:
         yield make_warning("It was forced, and is marked as possibly dirty: pods may have been changing.")
-    if backup.is_complete and all(copy.location.is_on_cluster for copy in backup.copies):
+    if backup.has_both_files and all(copy.location.is_on_cluster for copy in backup.copies):
         yield make_warning("It is stored only on the cluster and would be lost with it.")
     elif is_verified and not backup.is_off_cluster:
         yield make_warning("No off-cluster copy has been verified.")

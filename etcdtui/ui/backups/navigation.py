@@ -12,6 +12,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
 from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import choose_download_source
+from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.ui import requests
 from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.base import BaseApp
@@ -113,11 +114,10 @@ class BackupActions(BaseApp):
         elif proposed := find_proposed_backup(self.cluster.view()):
             self.controller.fetch_backup(proposed.stamp, then=self.action_recover)
         else:
-            self.show_error(
-                NotAllowed(
-                    "No backup of this cluster is on this machine.", DOWNLOAD_HINT, code=Refusal.NO_BACKUP
-                )
+            message = qualify_missing_backup(
+                self.cluster.view(), "No usable backup of this cluster was found"
             )
+            self.show_error(NotAllowed(message, "Type :backups to list all backups.", code=Refusal.NO_BACKUP))
 
     def _get_known_backups(self) -> tuple[Backup, ...]:
         return self.state.view.known_backups if self.state is not None else ()

@@ -70,10 +70,10 @@ def format_backup_time(backup: Backup) -> str:
 
 def format_backup_status(backup: Backup, is_foreign: bool | None) -> Span:
     """Return a label that says whether the backup is usable. Problems take precedence."""
+    if is_foreign and backup.has_both_files:
+        return "▲ other cluster", Role.WARN
     if not backup.is_complete:
         return _format_incomplete_status(backup.copies[0])
-    if is_foreign:
-        return "▲ other cluster", Role.WARN
     label, role = ("✓ verified", Role.GOOD) if backup.is_verified else format_unverified_status(backup)
     if backup.is_pre_restore or backup.is_pre_update:
         occasion = "pre-restore" if backup.is_pre_restore else "pre-update"
@@ -87,8 +87,8 @@ def _format_incomplete_status(copy: BackupCopy) -> Span:
     completeness = copy.file_set.completeness
     if completeness is Completeness.WRITING:
         return "◌ being written", Role.ADVICE
-    if completeness is Completeness.COMPRESSED:
-        return "– packed", Role.MUTED
+    if copy.is_packed:
+        return ("✗ damaged", Role.BAD) if copy.damage else ("– packed", Role.MUTED)
     return _INCOMPLETE_LABELS.get(completeness, "✗ incomplete"), Role.BAD
 
 
@@ -152,7 +152,7 @@ def format_backup_locations(
         for copy in sort_copies_by_safety(backup, stale_hosts)
     )
     locations = ", ".join(dict.fromkeys(names))
-    if backup.is_complete and all(copy.location.is_on_cluster for copy in backup.copies):
+    if backup.has_both_files and all(copy.location.is_on_cluster for copy in backup.copies):
         return f"▲ only {locations}", Role.WARN
     return locations, Role.PLAIN
 

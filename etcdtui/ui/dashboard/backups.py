@@ -16,7 +16,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
-from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity, list_own_backups
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Problem
@@ -164,7 +164,7 @@ class BackupsPane(SortableTable[BackupRow]):
     def _update_cell_inputs(self, view: ClusterView, backups: tuple[Backup, ...]) -> None:
         """Store what the cells depend on, and redraw them if any of it changed."""
         self._now = view.now
-        self._newest_backup = backups[0] if backups else None
+        self._newest_backup = next(iter(list_own_backups(view)), None)
         self._too_old_before = view.now - view.max_backup_age
         self._listing_ages = {
             host.name: format_age_if_stale(host.facts, view.now, HOST_MAX_AGE_SECONDS) for host in view.hosts

@@ -53,6 +53,7 @@ class RestoreAdviceScreen(RestorePage):
         self._footer_is_for_survey: bool | None = None  # whether the footer was built during a survey
         self._error: EtcdTuiError | None = None
         self._show_details = False
+        self._unpacked_stamp = ""  # of the backup that the user has chosen
         self._fitted_size = Size()
         self.body = TextView(id="text", classes="text")
         self.findings_pane, self.backup_pane = EvidencePane("findings"), EvidencePane("backup")
@@ -144,6 +145,11 @@ class RestoreAdviceScreen(RestorePage):
         if not self.is_surveying:
             self._start_survey()
 
+    def continue_with_backup(self, stamp: str) -> None:
+        """Survey again, because unpacking takes time and shows the revision, which may change the advice."""
+        self._unpacked_stamp = stamp
+        self._start_survey(opens_backups=True)
+
     def action_details(self) -> None:
         """Toggle between details and the short advice."""
         self._show_details = not self._show_details
@@ -154,7 +160,7 @@ class RestoreAdviceScreen(RestorePage):
         from etcdtui.ui.restore.backup_page import RestoreBackupScreen
 
         if self.survey_result is not None:
-            self.app.push_screen(RestoreBackupScreen(self.survey_result))
+            self.app.push_screen(RestoreBackupScreen(self.survey_result, self._unpacked_stamp))
 
     def action_backup_instead(self) -> None:
         self.action_choose_backup()
@@ -216,7 +222,7 @@ class RestoreAdviceScreen(RestorePage):
         alternatives = self.survey_result.offer.advice.alternatives if self.survey_result is not None else ()
         return next((alternative for alternative in alternatives if alternative.kind is kind), None)
 
-    def _start_survey(self) -> None:
+    def _start_survey(self, *, opens_backups: bool = False) -> None:
         """Survey the hosts in the background. Results of an earlier survey that arrive late are ignored."""
         self._survey_started_at = self.app.clock()
         self.survey_result = None
@@ -238,6 +244,8 @@ class RestoreAdviceScreen(RestorePage):
             if self._progress_by_host is progress_by_host:
                 self.survey_result = FinishedSurvey(offer, self.app.clock())
                 self._update_page()
+                if opens_backups and self.is_active and not self._prefers_survivor:
+                    self.action_choose_backup()
 
         def show_error(error: EtcdTuiError) -> None:
             if self._progress_by_host is progress_by_host:

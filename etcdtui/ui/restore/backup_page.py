@@ -15,7 +15,7 @@ from etcdtui.procedures.restore.options import BackupOption, build_restore_optio
 from etcdtui.text import format_number, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.backups.symbols import format_backup_locations, make_backup_row_key
-from etcdtui.ui.messages import BackupChosen, CompareRequested
+from etcdtui.ui.messages import BackupChosen, BackupUnpacked, CompareRequested
 from etcdtui.ui.procedure.restore_stages import RestoreStage
 from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
@@ -79,8 +79,9 @@ class RestoreBackupScreen(RestorePage):
     AUTO_FOCUS = "#offers"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_BACKUP, keys.COPY]
 
-    def __init__(self, result: FinishedSurvey) -> None:
+    def __init__(self, result: FinishedSurvey, chosen_stamp: str = "") -> None:
         super().__init__(result)
+        self._chosen_stamp = chosen_stamp
         self.offer = result.offer
         self._last_listings: list[object] | None = None
         self.table = BackupOfferTable(lambda backup_offer: format_distinct_time(backup_offer, self.offer))
@@ -96,8 +97,10 @@ class RestoreBackupScreen(RestorePage):
     def on_mount(self) -> None:
         self.table.set_rows(self.offer.backups)
         self.data_pane.show_text(MEMBER_DATA_TITLE, render_member_data(self.offer))
-        if self.offer.proposed is not None:
-            self.table.cursor_key = self.table.row_key(self.offer.proposed)
+        chosen = (option for option in self.offer.backups if option.backup.stamp == self._chosen_stamp)
+        first_choice = min(chosen, key=lambda option: option.refusal is not None, default=self.offer.proposed)
+        if first_choice is not None:
+            self.table.cursor_key = self.table.row_key(first_choice)
             self.call_after_refresh(self.table.action_step, 0)  # scroll to the cursor
         self._explain_selected_backup()
 
@@ -155,6 +158,14 @@ class RestoreBackupScreen(RestorePage):
         event.stop()
         backup_offer = self.table.current
         if backup_offer is None or self.survey_result is None:
+            return
+        if backup_offer.needs_fetch:
+            app, stamp = self.app, backup_offer.backup.stamp
+
+            def continue_restore() -> None:
+                app.post_message(BackupUnpacked(stamp))
+
+            app.controller.fetch_backup(stamp, then=continue_restore)
             return
         if backup_offer.refusal is None:
             self.app.push_screen(RestoreHostScreen(self.survey_result, backup_offer))

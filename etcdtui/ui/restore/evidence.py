@@ -44,7 +44,7 @@ def render_backup_details(offer: RestoreOptions, backup_offer: BackupOption) -> 
 
 def render_possible_hosts(offer: RestoreOptions, backup_offer: BackupOption) -> list[Paragraph]:
     """Render the hosts that the next page offers for this backup, if it can be restored."""
-    if backup_offer.refusal is not None:
+    if backup_offer.refusal is not None or backup_offer.needs_fetch:
         return []
     hosts = list_host_options(offer.survey, backup_offer.backup)
     return [paragraph for host in hosts for paragraph in render_host_offer(host)]

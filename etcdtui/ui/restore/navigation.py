@@ -11,7 +11,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.context_actions import ContextActions
-from etcdtui.ui.messages import UndoRequested
+from etcdtui.ui.messages import BackupUnpacked, UndoRequested
 from etcdtui.ui.procedure.controller import ProcedureController
 
 if TYPE_CHECKING:
@@ -37,6 +37,14 @@ class RestoreActions(ContextActions):
             self.action_connect_to_node()
         else:
             self.push_screen(RestoreAdviceScreen())
+
+    @on(BackupUnpacked)
+    def _continue_restore(self, event: BackupUnpacked) -> None:
+        from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
+
+        if page := next((page for page in self.screen_stack if isinstance(page, RestoreAdviceScreen)), None):
+            self.return_to_screen(page)
+            page.continue_with_backup(event.stamp)
 
     @on(UndoRequested)
     def _start_undo(self, event: UndoRequested) -> None:

@@ -320,6 +320,8 @@ def render_backup_offer(backup_offer: BackupOption, width: int) -> list[Line]:
     lines = wrap_line(((symbol, Role.GOOD), (message, Role.PLAIN)), width, 2)
     if not backup_offer.backup.is_verified:
         note = "The restore verifies it before anything stops."
+        if backup_offer.needs_fetch:
+            note = "It is packed. Press Enter to unpack and verify it on this machine first."
         lines += wrap_line((("· ", Role.MUTED), (note, Role.PLAIN)), width, 2)
     if extra_risks := [risk for risk in backup_offer.risks if risk.key != NEWER_DATA_RISK]:
         phrases = join_with_and([f"“{risk.phrase}”" for risk in extra_risks])

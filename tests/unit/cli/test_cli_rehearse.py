@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli import main
+from etcdtui.cli.backup import last_backup
 from etcdtui.cli.backup.last_backup import find_last_reliable_backup
 from etcdtui.cli.backup.rehearse import EXIT_INTERRUPTED
 from etcdtui.errors import Cancelled, ConfigError
@@ -93,8 +94,7 @@ def test_last_names_the_newest_verified_backup_in_every_command_that_reads_one(
     def run(backup: str) -> tuple[int, str, str]:
         return main.main([command, backup, "--config", str(config)]), *capsys.readouterr()
 
-    exit_code, _, errors = run("last")
-    assert exit_code == 64 and "no verified backup of prod" in errors
+    monkeypatch.setattr(last_backup, "open_cluster", lambda config: pytest.fail("It needs no cluster."))
     write_local_backup(tmp_path, STAMP)
     write_local_backup(tmp_path, LATER)
     exit_code, output, _ = run("last")

@@ -6,10 +6,9 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.measurements.growth_rate import compute_growth_rate
-from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.view import ClusterView
 
 SECONDS_PER_DAY = 86400.0
@@ -45,7 +44,7 @@ class DatabaseGrowth:
 
 def estimate_growth(view: ClusterView, size: int, quota: int) -> DatabaseGrowth:
     """Estimate the growth of a database that currently has ``size`` bytes."""
-    snapshot_sizes = _list_snapshot_sizes(IdentityKey(view.known_backups), get_cluster_identity(view))
+    snapshot_sizes = _list_snapshot_sizes(IdentityKey(list_own_backups(view)))
     points = [
         (taken_at, snapshot_size)
         for taken_at, snapshot_size in snapshot_sizes
@@ -55,19 +54,12 @@ def estimate_growth(view: ClusterView, size: int, quota: int) -> DatabaseGrowth:
 
 
 @lru_cache(maxsize=4)
-def _list_snapshot_sizes(
-    backups: IdentityKey[tuple[Backup, ...]], identity: RunningCluster
-) -> tuple[tuple[float, int], ...]:
+def _list_snapshot_sizes(backups: IdentityKey[tuple[Backup, ...]]) -> tuple[tuple[float, int], ...]:
     """Return the time and size of each snapshot, oldest first. The result is cached per listing."""
     sizes = []
     for backup in backups.value[:MAX_BACKUPS_EVALUATED]:
         manifest = backup.manifest
         snapshot = manifest.snapshot if manifest is not None else backup.copies[0].file_set.snapshot
-        if (
-            backup.taken_at
-            and snapshot is not None
-            and backup.is_complete
-            and not backup.is_foreign_to(identity)
-        ):
+        if backup.taken_at and snapshot is not None:
             sizes.append((backup.taken_at, snapshot.size))
     return tuple(sorted(sizes))

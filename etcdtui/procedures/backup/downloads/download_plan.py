@@ -69,7 +69,7 @@ def plan_download(
     if not backup.is_complete:
         raise NotAllowed(
             f"The backup {backup.stamp} on {backup.host} is incomplete: {backup.completeness.value}.",
-            "Take another one.",
+            "Use another backup.",
             code=Refusal.BAD_BACKUP,
         )
     layout = get_layout(backup.host)

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, LoggedEvent, LogReview
-from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Severity
@@ -139,9 +139,8 @@ def _list_open_runs(view: ClusterView, known: Sequence[HistoryEntry]) -> Iterato
 
 
 def _list_backups(view: ClusterView) -> Iterator[HistoryEntry]:
-    for backup in view.known_backups[:MAX_BACKUPS]:
-        is_usable = backup.is_complete and not is_from_other_cluster(view, backup)
-        if not is_usable or backup.taken_at is None or backup.age(view.now) is None:
+    for backup in list_own_backups(view)[:MAX_BACKUPS]:
+        if backup.taken_at is None or backup.age(view.now) is None:
             continue
         if backup.is_verified:
             yield HistoryEntry(backup.taken_at, backup.taken_at, "Backup taken and verified", Severity.GOOD)

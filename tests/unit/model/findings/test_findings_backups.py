@@ -91,9 +91,17 @@ def test_unverified_backup_or_backup_of_another_cluster_does_not_count_as_verifi
     assert "No backup has been verified" in get_single_finding(view, "backup").summary
     assert stamp_hours_ago(2) in get_single_finding(view, "backup").evidence_text
     foreign = make_verified_copy(LOCAL_MACHINE, 1, cluster="test", members=FOREIGN_MEMBERS)
-    assert (
-        "No backup has been verified" in get_single_finding(make_view_with_copies(foreign), "backup").summary
-    )
+    finding = get_single_finding(make_view_with_copies(foreign), "backup")
+    assert finding.code == "backup-missing" and "from another cluster" in finding.evidence_text
+    assert stamp_hours_ago(1) not in finding.evidence_text
+
+
+@pytest.mark.parametrize(("hours", "advises_verifying"), [(2, True), (30, False)])
+def test_unverified_backup_is_to_be_verified_unless_it_is_too_old(hours, advises_verifying):
+    view = make_view_with_copies(make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(hours)))
+    next_step = get_single_finding(view, "backup").next_step
+    assert (f"verify {stamp_hours_ago(hours)}" in next_step) == advises_verifying
+    assert ("Press b" in next_step) != advises_verifying
 
 
 def test_verified_backup_older_than_the_configured_limit_is_reported():

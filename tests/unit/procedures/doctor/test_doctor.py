@@ -324,7 +324,7 @@ def test_backup_is_not_reported_missing_when_no_host_could_be_read():
 
 @pytest.mark.parametrize(
     ("location", "first_command"),
-    [(LOCAL_MACHINE, "rehearse"), (NAS, "fetch"), (Location(LocationKind.HOST, "masternode1"), "backup")],
+    [(LOCAL_MACHINE, "rehearse"), (NAS, "fetch"), (Location(LocationKind.HOST, "masternode1"), "fetch")],
 )
 def test_suggested_command_for_a_missing_rehearsal_depends_on_the_backup_location(
     location, first_command, tmp_path
