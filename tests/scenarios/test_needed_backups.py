@@ -1,5 +1,6 @@
 """Pruning, the repair of a full disk and a replacement keep the backups that are still needed."""
 
+import gzip
 from dataclasses import replace
 from functools import partial
 
@@ -211,6 +212,16 @@ def test_question_about_the_machine_names_the_backup_that_goes_with_it(simulate,
     etcdtui.run(build(plan.id, plan.cluster, decision), user)
     newest = list_stamps(etcdtui, NODE_2)[-1]
     assert dict(user.questions[-1].gate.facts)["Backup"] == f"the newest, {newest}, is only on {NODE_2}"
+
+
+@CI
+def test_packed_backup_on_a_replaced_host_requires_a_new_one(simulate):
+    cluster, etcdtui = simulate()
+    stamp, files = take_cron_backup(cluster, NODE_2), cluster.hosts[NODE_2].files
+    (path,) = (path for path in files if path.endswith(f"{stamp}.db"))
+    files[f"{path}.gz"] = replace(files[path], content=gzip.compress(files.pop(path).content))
+    plan = etcdtui.plan(ReplaceRequest(0xA2, exchange=True))
+    assert dict(plan.summary)["Backup"] == f"required, because the newest, {stamp}, is only on {NODE_2}"
 
 
 @CI

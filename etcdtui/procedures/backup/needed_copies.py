@@ -10,7 +10,7 @@ from pathlib import Path
 from etcdtui.errors import EtcdTuiError
 from etcdtui.local_files import compute_sha256
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location
-from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_locations, is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_locations, list_own_backups
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.open_runs import list_open_runs
 from etcdtui.procedures.journal.reader import RunRecord
@@ -51,10 +51,6 @@ def find_needed_copies(
             if get_copy_key(copy) in keys
         )
     return needed
-
-
-def list_own_backups(view: ClusterView) -> list[Backup]:
-    return [backup for backup in view.known_backups if not is_from_other_cluster(view, backup)]
 
 
 def get_copy_key(copy: BackupCopy) -> tuple[Location, str, str]:

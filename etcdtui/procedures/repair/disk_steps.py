@@ -12,6 +12,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
+from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL, DiskContents, PathSize
 from etcdtui.model.cluster.storage.disk_forecast import forecast_disk_space
 from etcdtui.model.cluster.view import ClusterView
@@ -22,7 +23,7 @@ from etcdtui.openshift.host.disk_usage import (
     build_usage_script,
     parse_usage,
 )
-from etcdtui.procedures.backup.needed_copies import find_needed_copies, get_copy_key, list_own_backups
+from etcdtui.procedures.backup.needed_copies import find_needed_copies, get_copy_key
 from etcdtui.procedures.backup.recent_backup import drop_unavailable_locations
 from etcdtui.procedures.cluster_checks import refuse_unconfirmed_member_list
 from etcdtui.procedures.engine.changes import StepChange

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from functools import lru_cache
 
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
@@ -105,21 +105,6 @@ def find_latest_current_backup(view: ClusterView, *, off_cluster: bool = False) 
     """Like ``find_latest_verified_backup``, but never one from before a restore. Only this can be fresh."""
     backup = find_latest_verified_backup(view, off_cluster=off_cluster)
     return None if backup is None or is_from_before_restore(view, backup) else backup
-
-
-def find_newest_backup_if_only_on(view: ClusterView, hosts: Collection[str]) -> Backup | None:
-    """Return the newest usable backup, verified or not, if it would be lost with these hosts."""
-    candidates = (
-        backup
-        for backup in view.known_backups
-        if backup.is_usable and not backup.dirty and not is_from_other_cluster(view, backup)
-    )
-    newest = next(candidates, None)
-    if newest is None:
-        return None
-    locations = {copy.location for copy in newest.copies if copy.is_usable}
-    lost = {location for location in locations if location.is_host and location.name in hosts}
-    return newest if lost and locations <= lost | find_unavailable_locations(view) else None
 
 
 def is_from_before_restore(view: ClusterView, backup: Backup) -> bool:
