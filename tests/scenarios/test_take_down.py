@@ -10,7 +10,7 @@ from etcdtui.model.advice.node_maintenance import check_take_down, describe_refu
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.monitoring.diagnoses import diagnose_members
-from etcdtui.procedures.backup import second_node
+from etcdtui.procedures.backup import prune_steps, second_node
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
@@ -127,6 +127,21 @@ def test_reboot_of_a_named_node_does_not_fail_the_backup(simulate, ssh, is_secon
     assert name in list_answers(etcdtui)[0] and not list_answers(etcdtui)[1]
     assert StepState.FAILED not in dict(etcdtui.user.states).values()
     assert (f"There is no copy on {name}" in finished.message) == (is_second and step != "manifest")
+
+
+@pytest.mark.tier("ci")
+def test_reboot_of_a_host_that_is_being_pruned_does_not_fail_the_backup(simulate, monkeypatch):
+    cluster, etcdtui = simulate(rule_on_hosts=RetentionRule(count=1))
+    request, remove = BackupRequest(NODE_2, second_node=False), prune_steps.remove_backup_copy
+    etcdtui.complete(etcdtui.plan(request))
+
+    def reboot_and_remove(context, copy):
+        cluster.hosts[NODE_2].power_off()
+        remove(context, copy)
+
+    monkeypatch.setattr(prune_steps, "remove_backup_copy", reboot_and_remove)
+    etcdtui.complete(etcdtui.plan(request))
+    assert f"{NODE_2} has stopped responding" in etcdtui.user.messages["thin"]
 
 
 @pytest.mark.tier("ci")

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.advice_text import Advice
-from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
+from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PART_SUFFIX, PartialFile, lock_directory, sync_directory, translate_os_errors
@@ -41,7 +41,14 @@ from etcdtui.procedures.backup.host_selection import MAX_CLOCK_OFFSET_SECONDS
 from etcdtui.procedures.backup.needed_copies import NeededCopy, find_needed_copies, get_copy_key
 from etcdtui.procedures.backup.open_runs import are_locks_unread
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.procedure import Condition, Gate, LabelledLines, Reporter, StepContext
+from etcdtui.procedures.engine.procedure import (
+    Condition,
+    Gate,
+    LabelledLines,
+    Reporter,
+    StepContext,
+    pass_with_warnings,
+)
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
@@ -335,7 +342,7 @@ class Pruner:
             return CheckResult(True, f"No backups needed to be removed. {exempt_note}".rstrip())
         self._queue = removable
         try:
-            errors = self._remove_queued(context, report)
+            errors, warnings = self._remove_queued(context, report)
         finally:
             self._queue = []
         context.refresh_backup_listings(LISTING_TIMEOUT)
@@ -346,11 +353,14 @@ class Pruner:
             )
         manifest_count = sum(not candidate.copy.file_set.files for candidate in self._removed)
         counts = _format_counts(removed_count - manifest_count, manifest_count)
-        return CheckResult(True, f"{counts} removed. {exempt_note}".rstrip())
+        return pass_with_warnings(f"{counts} removed. {exempt_note}".rstrip(), *warnings)
 
-    def _remove_queued(self, context: StepContext, report: Reporter) -> list[str]:
-        """Remove the queued backups, and return the errors."""
-        errors = []
+    def _remove_queued(self, context: StepContext, report: Reporter) -> tuple[list[str], list[str]]:
+        """Remove the queued backups. Return the errors, and a warning for each host that went down.
+
+        A backup has told the user by now that a node can reboot.
+        """
+        errors, warnings = [], []
         while self._queue:
             report.check_before_change()
             candidate = self._queue.pop(0)
@@ -358,12 +368,17 @@ class Pruner:
             try:
                 remove_backup_copy(context, candidate.copy)
             except EtcdTuiError as exc:
-                errors.append(str(exc))
                 report.log(f"NOT removed {label}: {exc.message}")
+                location = candidate.copy.location
+                if isinstance(exc, Unreachable) and location.is_host:
+                    warnings.append(f"{location.label} has stopped responding, so it keeps old backups.")
+                    self._queue = [other for other in self._queue if other.copy.location != location]
+                else:
+                    errors.append(str(exc))
             else:
                 self._removed.append(candidate)
                 report.log(f"removed {label} ({candidate.reason})")
-        return errors
+        return errors, warnings
 
     def _find_removable(self, context: StepContext) -> tuple[tuple[PruneCandidate, ...], str]:
         """Return the backups to remove, and a message about those that are kept regardless of the rules."""

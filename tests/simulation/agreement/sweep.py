@@ -15,7 +15,7 @@ from tests.sim.cluster import NODE_1, OPENSHIFT_ID
 from tests.sim.cron_backups import take_cron_backup
 from tests.simulation.advice.follower import _arrange
 from tests.simulation.advice.states import STATES, compute_seed
-from tests.simulation.agreement import backup_list
+from tests.simulation.agreement import backup_list, take_down
 from tests.simulation.agreement.placements import PLACEMENTS, SIMPLE_PLACEMENTS, place_backups
 from tests.simulation.starts import RELEASES, write_keys
 from tests.simulation.trial import describe_crash
@@ -38,6 +38,18 @@ class Question:
 
 QUESTIONS = {
     "backups": Question(backup_list.list_disagreements),
+    # Most of these have a verified backup off the cluster, without which every answer is no.
+    "take-down": Question(
+        take_down.list_disagreements,
+        (
+            "own-here",
+            "own-store",
+            "own-here+packed-host",
+            "own-store+foreign-here",
+            "cron-host",
+            "ownpacked-here",
+        ),
+    ),
 }
 
 # The others differ from one of these only in what the user does next, or in their backups.

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from unittest.mock import patch
 
-from etcdtui.cli.runs import headless
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.node_maintenance import describe_refused_members
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -14,7 +12,6 @@ from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.member.maintenance_refusal import find_maintenance_refusal
 from tests.sim.naming import list_node_names
 from tests.sim.operators import DAY
-from tests.sim.program import MAX_RUN_SECONDS
 from tests.simulation import statements, truth
 from tests.simulation.agreement.cold_start import open_copy, open_dashboard, run_command
 from tests.simulation.starts import KIB, MIB
@@ -94,13 +91,14 @@ def _compare_restarts(cluster, directory):
 
 def _compare_backup(cluster, directory):
     with open_copy(cluster) as copy:
-        with patch.object(headless, "run_headless", _run_in_virtual_time):
-            events = _parse_events(run_command(copy, directory, "backup --yes --second-node --json"))
+        events = _parse_events(run_command(copy, directory, "backup --yes --second-node --json"))
         answers = {
             event["step"]: set(statements.list_nodes_that_can_go_down(event["sentence"]))
             for event in events
             if event.get("step") in ("answer", "verdict") and event["state"] == "done"
         }
+        if truth.list_serving_hosts(copy) != truth.list_serving_hosts(cluster):
+            answers.pop("answer", None)  # it may be about the earlier state
         allowed = _ask_maintenance(copy, directory) if answers else set()
     for step, names in answers.items():
         if names != allowed:
@@ -109,9 +107,3 @@ def _compare_backup(cluster, directory):
 
 def _parse_events(output):
     return [json.loads(line) for line in output.stdout.splitlines()]
-
-
-def _run_in_virtual_time(console, start_engine):
-    console.engine = start_engine(console.procedure, console)
-    console.engine.wait(MAX_RUN_SECONDS)
-    return console.finished
