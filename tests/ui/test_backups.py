@@ -412,7 +412,7 @@ async def test_comparison_supports_filter_copy_search_and_going_back(view: Clust
         assert driver.app.clipboard == WEB_KEY
         await driver.press("o")
         assert driver.screen_name == "SearchScreen"
-        await driver.wait_for_text("in 3 of 3 backups")
+        await driver.wait_for_text("in 2 of 2 backups")
         await driver.press("escape", "escape")
         assert driver.app.screen is screen and not screen.filter_input.value  # type: ignore[attr-defined]
         await driver.press("escape")
@@ -469,7 +469,7 @@ async def test_search_for_an_object_across_backups_matches_its_frame(view: Clust
     async with drive_app(view, size) as driver:
         await driver.run_command("find deployment prod/web")
         assert driver.screen_name == "SearchScreen"
-        await driver.wait_for_text("in 3 of 3 backups searched; 5 not on this machine")
+        await driver.wait_for_text("in 2 of 2 backups searched; 4 not on this machine")
         assert_frame(driver.app, f"find-{size[0]}x{size[1]}")
 
 
@@ -480,9 +480,9 @@ async def test_search_prompts_for_a_query_and_explains_an_invalid_query(view: Cl
         await driver.press(*"[/red]", "enter")
         assert "Type a kind and a name" in driver.text and "✗" in driver.text
         await driver.press("home", *"deploy nowhere/", "enter")
-        await driver.wait_for_text("in 0 of 3 backups searched")
-        assert driver.text.count("– not found") == 3
-        assert driver.text.count("– not searched: only on") == 5
+        await driver.wait_for_text("in 0 of 2 backups searched")
+        assert driver.text.count("– not found") == 2
+        assert driver.text.count("– not searched: only on") == 4
         await driver.press("slash")
         assert driver.app.focused is driver.app.screen.query_input  # type: ignore[attr-defined]
         await driver.press("escape")
@@ -493,7 +493,7 @@ async def test_search_continues_past_an_unreadable_backup(view: ClusterView) -> 
     get_snapshot_path(OLD_STAMP).write_bytes(b"no database")
     async with drive_app(view) as driver:
         await driver.run_command("find /kubernetes.io/deployments/prod/web")
-        await driver.wait_for_text("in 2 of 3 backups searched")
+        await driver.wait_for_text("in 1 of 2 backups searched")
         assert "✗" in driver.text
 
 

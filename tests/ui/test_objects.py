@@ -106,7 +106,7 @@ async def list_deleted(cluster: FakeObjectCluster) -> AsyncIterator[AppDriver]:
 async def open_object(cluster: FakeObjectCluster, key: str) -> AsyncIterator[AppDriver]:
     async with drive_app(cluster=cluster) as driver:
         driver.app.action_find(key)
-        await driver.wait_for_text("of 3 backups searched")
+        await driver.wait_for_text("of 2 backups searched")
         await press_and_wait(driver, "enter")
         assert driver.screen_name == "ObjectScreen"
         yield driver

@@ -46,7 +46,7 @@ async def test_dismissing_a_dialog_twice_does_not_close_the_screen_below() -> No
     """Textual closes the screen on top, and ends the program where none is left to close."""
     async with drive_app() as driver:
         known: tuple[Backup, ...] = driver.app.dashboard.backups._backups
-        dialogs = (make_question(), CompareWithScreen(known[0], known[1:], "prod"))
+        dialogs = (make_question(), CompareWithScreen(known[0], known[1:], driver.app.cluster.view()))
         for dialog in dialogs:
             driver.app.push_screen(dialog)  # type: ignore[arg-type]
             await driver.wait_until(lambda: driver.app.screen is dialog)  # noqa: B023

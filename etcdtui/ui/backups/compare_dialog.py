@@ -10,9 +10,11 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
 from etcdtui.model.backups.locations import Backup
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.text import format_number, sanitize
-from etcdtui.ui.backups.symbols import format_backup_time, format_unverified_status, make_backup_row_key
-from etcdtui.ui.rendering.styled_text import Role, Span
+from etcdtui.ui.backups.symbols import format_backup_status, format_backup_time, make_backup_row_key
+from etcdtui.ui.rendering.styled_text import Role
 from etcdtui.ui.widgets.dialog import Dialog, DialogScreen
 from etcdtui.ui.widgets.table import Column, SortableTable
 
@@ -22,12 +24,12 @@ LIVE_CLUSTER_KEY = "now"  # row key of the live cluster
 class ComparisonTargetTable(SortableTable[Backup | None]):
     """Lists what a backup can be compared with. The row None stands for the live cluster."""
 
-    def __init__(self, cluster_name: str) -> None:
+    def __init__(self, view: ClusterView) -> None:
         columns: list[Column[Backup | None]] = [
             Column(
                 "WITH",
                 lambda backup: (
-                    format_backup_time(backup) if backup else f"{sanitize(cluster_name, 40)} as it is now",
+                    format_backup_time(backup) if backup else f"{sanitize(view.name, 40)} as it is now",
                     Role.PLAIN,
                 ),
             ),
@@ -38,7 +40,11 @@ class ComparisonTargetTable(SortableTable[Backup | None]):
             ),
             Column(
                 "VERIFIED",
-                lambda backup: _format_verified_cell(backup) if backup else ("", Role.PLAIN),
+                lambda backup: (
+                    format_backup_status(backup, is_from_other_cluster(view, backup))
+                    if backup
+                    else ("", Role.PLAIN)
+                ),
                 max_width=18,
             ),
         ]
@@ -57,10 +63,10 @@ class CompareWithScreen(DialogScreen[Backup | str | None]):
         Binding("escape,q", "dismiss(None)", "Close", show=True, key_display="esc")
     ]
 
-    def __init__(self, backup: Backup, other_backups: Sequence[Backup], cluster_name: str) -> None:
+    def __init__(self, backup: Backup, other_backups: Sequence[Backup], view: ClusterView) -> None:
         super().__init__()
         self._backup, self._other_backups = backup, other_backups
-        self.table = ComparisonTargetTable(cluster_name)
+        self.table = ComparisonTargetTable(view)
 
     def compose(self) -> ComposeResult:
         yield Dialog(self.table, title=f"Compare {format_backup_time(self._backup)} with … (enter, esc)")
@@ -72,7 +78,3 @@ class CompareWithScreen(DialogScreen[Backup | str | None]):
     def _dismiss_with_selection(self, event: SortableTable.Chosen) -> None:
         event.stop()
         self.dismiss(self.table.current or LIVE_CLUSTER_KEY)
-
-
-def _format_verified_cell(backup: Backup) -> Span:
-    return ("✓ verified", Role.GOOD) if backup.is_verified else format_unverified_status(backup)

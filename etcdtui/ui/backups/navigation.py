@@ -11,7 +11,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
 from etcdtui.model.backups.locations import Backup, BackupCopy
-from etcdtui.model.cluster.storage.backup_inventory import choose_download_source
+from etcdtui.model.cluster.storage.backup_inventory import choose_download_source, list_own_backups
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.ui import requests
 from etcdtui.ui.backups.symbols import format_backup_time
@@ -71,7 +71,7 @@ class BackupActions(BaseApp):
         if event.with_cluster:
             self._compare_with_cluster(backup, RESTORE_EFFECT_NOTE)
             return
-        known_backups = self._get_known_backups()
+        known_backups = self.state.view.known_backups if self.state is not None else ()
         other_backups = [
             other
             for other in known_backups
@@ -85,7 +85,7 @@ class BackupActions(BaseApp):
             elif other is not None:  # the user chose the live cluster
                 self._compare_with_cluster(backup)
 
-        self.push_screen(CompareWithScreen(backup, other_backups, self.cluster.view().name), compare_with)
+        self.push_screen(CompareWithScreen(backup, other_backups, self.cluster.view()), compare_with)
 
     @on(SearchRequested)
     def _start_search(self, event: SearchRequested) -> None:
@@ -94,7 +94,8 @@ class BackupActions(BaseApp):
     def action_find(self, query: str = "") -> None:
         from etcdtui.ui.backups.search import SearchScreen
 
-        self.push_screen(SearchScreen(self._get_known_backups(), query))
+        backups = list_own_backups(self.state.view) if self.state is not None else ()
+        self.push_screen(SearchScreen(backups, query))
 
     @on(ObjectChosen)
     def _open_object(self, event: ObjectChosen) -> None:
@@ -118,9 +119,6 @@ class BackupActions(BaseApp):
                 self.cluster.view(), "No usable backup of this cluster was found"
             )
             self.show_error(NotAllowed(message, "Type :backups to list all backups.", code=Refusal.NO_BACKUP))
-
-    def _get_known_backups(self) -> tuple[Backup, ...]:
-        return self.state.view.known_backups if self.state is not None else ()
 
     def _compare_backups(self, before: Backup, after: Backup) -> None:
         from etcdtui.procedures.backup.local_backups import compare_backups
