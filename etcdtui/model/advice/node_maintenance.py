@@ -123,10 +123,11 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
         blockers = blockers or tuple(verdict.blockers[0] for verdict in verdicts)
         message = Advice("No member can go down now:", _summarize(blockers))
         return MaintenanceVerdict(False, message, blockers, member_verdicts=verdicts)
-    sentences = [f"One member can go down now: {_format_candidates([row for row, _ in allowed])}."]
+    # Refusals come first. Beside a crashing member, only that one is allowed, which must not read as a yes.
+    sentences = [*_describe_blocked_members(verdicts)]
+    sentences.append(f"One member can go down now: {_format_candidates([row for row, _ in allowed])}.")
     if warnings := _find_common([verdict.warnings for _, verdict in allowed]):
         sentences.append(Advice("Note:", _summarize(warnings)))
-    sentences += _describe_blocked_members(verdicts)
     return MaintenanceVerdict(True, Advice(*sentences), warnings, member_verdicts=verdicts)
 
 

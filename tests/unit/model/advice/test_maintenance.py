@@ -448,8 +448,9 @@ class TestCordonedAndUpdatingNodes:
             make_maintenance_ready_view(api=make_api_with_operators(**change_node(3, cordoned=True)))
         )
         assert verdict.allowed and verdict.message == (
-            "One member can go down now: masternode3. Do not take masternode1 down: masternode3 is cordoned. "
-            "Finish its maintenance, then run: oc adm uncordon masternode3. The same applies to masternode2."
+            "Do not take masternode1 down: masternode3 is cordoned. "
+            "Finish its maintenance, then run: oc adm uncordon masternode3. The same applies to masternode2. "
+            "One member can go down now: masternode3."
         )
 
     def test_no_member_can_go_down_until_the_previous_node_is_uncordoned(self):
@@ -490,7 +491,7 @@ class TestTakeDownAnyMember:
 
     def test_maintenance_verdict_names_the_members_that_must_stay_up(self):
         verdict = check_take_down_any(with_endpoint(3, make_lagging_endpoint(3, 5000)))
-        assert verdict.allowed and verdict.message.startswith("One member can go down now: masternode3. ")
+        assert verdict.allowed and verdict.message.endswith(" One member can go down now: masternode3.")
         assert "Do not take masternode1 down: masternode3" in verdict.message
         assert [member.allowed for member in verdict.member_verdicts] == [False, False, True]
 
