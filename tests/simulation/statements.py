@@ -111,6 +111,10 @@ def list_hosts_to_take_down(step):
     return {item.host or step.host for item in commands}
 
 
+def list_hosts_to_power_off(text):
+    return list_node_names(" ".join(re.findall(r"[^:]* again\. Power it off", text)))
+
+
 def list_nodes_that_can_go_down(text):
     clauses = re.findall(r"One member can go down now: (.*?)\.(?:\s|$)|(\S+) can go down now\.", text)
     return [name for clause in clauses for name in list_node_names(" ".join(clause))]

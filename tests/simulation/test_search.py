@@ -33,6 +33,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "host that returns beside an open restore": "restore-outage,4.19,3,ssh,abandon,112,login=new-token,"
+    "backups=on-host,saved=none,faults=lasting,leaves=killed,at=341,later=stopped-member,returns=colleague,"
+    "chooses-host",
     "drained node that returns as a fourth voter": "replace-half-none,4.22,3,ssh,resume,8820583,"
     "login=dead-balancer,saved=none,leaves=unattended,at=120,hours=72,later=stopped-majority,"
     "failing-installer",

@@ -13,7 +13,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
-from tests.simulation import recovery
+from tests.simulation import recovery, statements
 from tests.simulation.advice.commands import type_command
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Person
@@ -122,11 +122,22 @@ class Responder:
                 self._undo()
             else:
                 self._open_run.note_resume()
-                Attendant(world, self._open_run.run).attend(resumes=True)
+                finished = Attendant(world, self._open_run.run).attend(resumes=True)
+                if finished and self._power_off_named_hosts(finished.message):
+                    Attendant(world, self._open_run.run).attend(resumes=True)
                 self._abandon_routine_run()
                 self._wait_until_stale()
         except EtcdTuiError as error:
             world.log(f"refused: resume: {error}")
+
+    def _power_off_named_hosts(self, message):
+        """A restore stops at a host that was confirmed to be off and has returned. Return whether it has."""
+        world, names = self._world, statements.list_hosts_to_power_off(message)
+        for name in names:
+            world.log(f"by the user: power {name} off")
+            world.cluster.hosts[name].power_off()
+            world.referee.observe()
+        return bool(names)
 
     def _abandon_routine_run(self):
         """It lends no lock, and a repair's refusal says to resume or abandon it."""
