@@ -33,6 +33,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "declined undo that keeps the lock": "undo-half-done,4.16,3,ssh,abandon,62,login=none,saved=outdated,"
+    "faults=lasting,leaves=declines,at=942,hours=336,later=nospace,returns=colleague,lagging,chooses-host,"
+    "restored-before,restored-by-hand,booted,hosts-return,skips",
     "host that returns beside an open restore": "restore-outage,4.19,3,ssh,abandon,112,login=new-token,"
     "backups=on-host,saved=none,faults=lasting,leaves=killed,at=341,later=stopped-member,returns=colleague,"
     "chooses-host",

@@ -183,8 +183,10 @@ class RunLocks:
         takes_host_down = Effect.POWERS_OFF_HOST in step.effects
         changes_nothing = action is None or (isinstance(action, ManualTask) and not takes_host_down)
         # A question may stay open for hours, and only the lock keeps others from pruning the run's backup.
-        holds_backups = get_kind(self._procedure.kind).reads_backups and step.gate.kind is not GateKind.NONE
-        return self._procedure.needs_locks and (holds_backups or not changes_nothing) and not step.transient
+        # The undo of an unfinished restore leaves that to the restore's lock, so that it can be declined.
+        procedure, asks = self._procedure, step.gate.kind is not GateKind.NONE
+        holds_backups = asks and get_kind(procedure.kind).reads_backups and not procedure.inherits_changes
+        return procedure.needs_locks and (holds_backups or not changes_nothing) and not step.transient
 
     def _start_refreshing(self) -> None:
         """Refresh the locks from now until the end of the run."""
