@@ -14,6 +14,7 @@ from etcdtui.errors import Cancelled, ConfigError, InternalError, TimedOut
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import is_host_outside_cluster
+from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
@@ -27,7 +28,7 @@ from etcdtui.monitoring.readiness import (
 from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value
 from etcdtui.procedures.doctor import hosts
 from etcdtui.procedures.doctor.api import check_api, check_host_api
-from etcdtui.procedures.doctor.backups import check_backups, find_backup_finding
+from etcdtui.procedures.doctor.backups import check_backups
 from etcdtui.procedures.doctor.results import (
     Checkup,
     DoctorCode,
@@ -194,7 +195,8 @@ def run_all_checks(
         for store in config.stores
     }
     view_with_backups = cluster.wait(
-        lambda later_view: find_backup_finding(later_view) is not None, MANIFEST_READ_TIMEOUT
+        lambda later_view: not has_late_source(later_view, SourceKind.HOST, SourceKind.LOCATION),
+        MANIFEST_READ_TIMEOUT,
     )
     results = check_backups(view_with_backups)
     progress.add(Topic.BACKUP, results)

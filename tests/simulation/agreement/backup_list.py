@@ -119,7 +119,10 @@ def _ask_status(inquiry):
     text = inquiry.run("status").text
     yield "status finds none", bool(re.search("No backup found|Backups not checked", text)), not inquiry.own
     shown = re.search(rf"(?:Backup|Latest backup) ({STAMP_PATTERN.pattern}),", text)
-    yield "status shows", shown and shown[1], inquiry.verified or inquiry.newest
+    expected = inquiry.verified or inquiry.newest
+    if "Last verified backup off the cluster" in text:
+        expected = next((b.stamp for b in inquiry.own if b.is_verified and b.location != NODE_2), "none")
+    yield "status shows", shown and shown[1], expected
 
 
 def _ask_doctor(inquiry):

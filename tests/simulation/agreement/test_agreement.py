@@ -13,6 +13,7 @@ QUICK_CASES = (f"backups:{HEALTHY_STATE}@packed-host",)
 CI_CASES = (
     f"backups:{HEALTHY_STATE}@foreign-store",
     f"backups:{HEALTHY_STATE}@cron-host+foreignpacked-here",
+    f"backups:{HEALTHY_STATE}@own-store+own-host",
     "backups:all/wiped@own-here+packed-store",
 )
 
