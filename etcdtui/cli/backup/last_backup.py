@@ -1,7 +1,7 @@
 """Finds the backup that the argument ``last`` stands for.
 
 That is ``find_last_backup`` of the cluster's view. Commands that only read a file first search this machine
-for the same result, so that they need no cluster while it has a verified backup.
+for the same result, so that they need no cluster while it has a verified backup. Otherwise they only name it.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from etcdtui.advice_text import Advice
-from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
 from etcdtui.errors import ConfigError, EtcdTuiError
@@ -30,13 +29,13 @@ if TYPE_CHECKING:
     from etcdtui.stores.search import SearchDirectories, SharedDirectory
 
 LAST_BACKUP = "last"
-LAST_BACKUP_HELP = "last for the newest verified backup on this machine, or else the newest anywhere"
+LAST_BACKUP_HELP = "last for the newest verified backup on this machine"
 
 
 def resolve_last_to_path(argument: str, options: argparse.Namespace) -> str:
     """Return the snapshot that ``last`` stands for, and any other argument unchanged.
 
-    Raises ConfigError, and the errors of a fetch.
+    Raises ConfigError, which names the newest backup elsewhere.
     """
     if not _means_last_backup(argument):
         return argument
@@ -46,8 +45,14 @@ def resolve_last_to_path(argument: str, options: argparse.Namespace) -> str:
     except ConfigError:
         if not cluster_name:
             raise
-    with open_cluster(load_cluster_config(options)) as (cluster, operations):
-        return str(plan_after_fetch(operations, lambda: _require_last_snapshot(cluster)))
+    with open_cluster(load_cluster_config(options)) as (cluster, _):
+        backup = _choose_last_backup(cluster)
+    # Once it is verified here, it would be the last one for good, and a weekly job would never move on.
+    raise ConfigError(
+        f"This machine has no verified backup of {sanitize(cluster_name)}. "
+        f"The newest backup is {backup.stamp} ({sanitize(join_with_and(backup.location_labels))}).",
+        "To use that one, give its time stamp instead of last.",
+    )
 
 
 def resolve_last_to_stamp(argument: str, cluster: Cluster) -> str:
@@ -80,17 +85,6 @@ def _choose_last_backup(cluster: Cluster) -> Backup:
             sys.stderr,
         )
     return last
-
-
-def _require_last_snapshot(cluster: Cluster) -> Path:
-    """Raises ConfigError, and NeedsFetch unless this machine has its plain files."""
-    from etcdtui.procedures.backup.downloads.fetch_plan import make_fetch_refusal
-    from etcdtui.procedures.backup.local_backups import find_local_copy, require_local_snapshot
-
-    backup = _choose_last_backup(cluster)
-    if find_local_copy(backup) is None:
-        raise make_fetch_refusal(backup)
-    return require_local_snapshot(backup)
 
 
 def resolve_last_to_search(

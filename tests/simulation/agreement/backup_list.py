@@ -52,8 +52,8 @@ class Inquiry:
         self.stamps = [backup.stamp for backup in self.own]
         self.newest = next(iter(self.stamps), None)
         self.verified = next((backup.stamp for backup in self.own if backup.is_verified), None)
-        verified_here = (b.stamp for b in self.own if b.is_verified and b.location == "here")
-        self.last = next(verified_here, self.newest)
+        verified_here = [b.stamp for b in self.own if b.is_verified and b.location == "here"]
+        self.has_verified_here, self.last = bool(verified_here), next(iter(verified_here), self.newest)
         self.metrics_path = directory / "metrics.prom"
 
     def _must_see(self, backup):
@@ -150,9 +150,13 @@ def _ask_for_last(inquiry):
     ):
         with patch.object(rehearsal, "rehearse_restore", rehearse):
             output = inquiry.run(command)
-        yield f"{command} finds none", isinstance(output.error, ConfigError), inquiry.last is None
+        is_only_named = not (inquiry.has_verified_here or command.startswith("recover"))
+        is_refused = inquiry.last is None or is_only_named
+        yield f"{command} refuses", isinstance(output.error, ConfigError), is_refused
         yield f"{command} advises a new backup", bool(_ADVISES_NEW_BACKUP.search(output.text)), False
-        if inquiry.last and not command.startswith("extract"):  # it does not name its backup
+        if inquiry.last and is_only_named:
+            yield f"{command} names", set(STAMP_PATTERN.findall(output.text)), {inquiry.last}
+        elif inquiry.last and not command.startswith("extract"):  # it does not name its backup
             yield f"{command} uses", set(STAMP_PATTERN.findall(output.stdout)), {inquiry.last}
 
 
