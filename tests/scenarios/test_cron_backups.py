@@ -23,7 +23,6 @@ from etcdtui.model.cluster.storage.backup_inventory import (
 from etcdtui.monitoring.state_directory.verification_records import list_local_file, remove_record
 from etcdtui.procedures.backup.downloads import download
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
-from etcdtui.procedures.backup.prune_steps import list_removable_backups
 from etcdtui.procedures.backup.verification import verify_backup
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
@@ -39,6 +38,7 @@ from tests.sim.faults import inject
 from tests.sim.files import LAYOUT
 from tests.sim.user import User
 from tests.simulation.statements import format_gate, read_loss
+from tests.support.backups.listed_copies import list_removable_backups
 from tests.support.procedures import bare_metal
 from tests.support.restore.simulated import expect_restore, leave_after, list_host_changes
 

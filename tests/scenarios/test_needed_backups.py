@@ -12,12 +12,13 @@ from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.downloads import download
 from etcdtui.procedures.backup.prune_plan import PruneRequest
 from etcdtui.procedures.repair.disk_steps import find_superseded_data
+from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
 from etcdtui.procedures.replace.sole_backup import list_backup_risks
 from etcdtui.procedures.states import StepState, UserChoice
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
-from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.cron_backups import take_cron_backup
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
@@ -233,3 +234,54 @@ def test_replacement_offers_a_clean_backup_and_accepts_a_forced_one(simulate):
     etcdtui.run(etcdtui.plan(ReplaceRequest(0xA3)), user)
     assert [question.step for question in user.questions] == ["take", "remove"]
     assert dict(user.questions[-1].gate.facts)["Backup"].startswith("forced, verified")
+
+
+def add_truncated_packed_backup(cluster, name):
+    host, stamp = cluster.hosts[name], take_cron_backup(cluster, name)
+    (path,) = (path for path in host.files if path.endswith(f"{stamp}.db"))
+    file = host.files.pop(path)
+    host.files[f"{path}.gz"] = replace(file, content=gzip.compress(file.content)[:100])
+
+
+@CI
+@pytest.mark.parametrize("add_newer_backup", [add_truncated_packed_backup, take_cron_backup])
+def test_newer_unread_backup_does_not_replace_the_newest_readable_one(simulate, add_newer_backup):
+    cluster, etcdtui = simulate()
+    older, newer = back_up_twice(cluster, etcdtui)
+    fill_with_zeros(etcdtui, newer)
+    add_newer_backup(cluster, NODE_1)
+    view = etcdtui.monitor.refresh_backup_listings(10)
+    paths = " ".join(usage.path for usage in find_superseded_data(view, NODE_2, ()))
+    assert older in paths and newer not in paths
+    assert newer in list_backup_risks(view, NODE_2)[0].clause
+
+
+@CI
+def test_packed_backup_elsewhere_does_not_replace_a_cron_backup_on_a_replaced_host(simulate):
+    cluster, etcdtui = simulate()
+    stamp = take_cron_backup(cluster, NODE_2)
+    cluster.advance(100)
+    add_truncated_packed_backup(cluster, NODE_1)
+    (risk,) = list_backup_risks(etcdtui.monitor.refresh_backup_listings(10), NODE_2)
+    assert risk.requires_backup and stamp in risk.clause
+
+
+@CI
+def test_pruning_without_ssh_goes_on_beside_a_node_that_is_down(simulate):
+    cluster, etcdtui = simulate()
+    _, newer = back_up_twice(cluster, etcdtui)
+    inject(cluster, "off", NODE_3)
+    timer = Etcdtui(cluster, etcdtui.directory, ssh=False, **KEEP_ONE)
+    timer.wait(60)
+    timer.complete(timer.plan(PruneRequest()))
+    assert list_stamps(timer, "here") == [newer]
+
+
+@CI
+def test_repair_of_a_disk_names_the_forgotten_restore_that_keeps_its_backups(simulate):
+    cluster, etcdtui = simulate()
+    back_up_twice(cluster, etcdtui)
+    etcdtui.run(etcdtui.plan_restore(), User().kill_at("begin", StepState.WAITING))
+    inject(cluster, "disk full", NODE_2, settle_seconds=400)
+    etcdtui.start()
+    assert "open restore" in dict(etcdtui.plan(RepairRequest(0xA2)).summary)["Kept"]

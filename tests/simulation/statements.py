@@ -83,7 +83,7 @@ def announces_later_backup(gate):
 
 
 def list_sole_backups(gate):
-    return set(re.findall(r"the newest, (\S+), is only on ([\w.-]*\w)", format_gate(gate)))
+    return set(re.findall(r"(?:the newest|a needed one), (\S+), is only on ([\w.-]*\w)", format_gate(gate)))
 
 
 def announces_erasure(gate):

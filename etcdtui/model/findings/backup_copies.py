@@ -140,8 +140,10 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
         code = FindingCode.BACKUP_UNVERIFIED
         is_forced = newest.dirty and newest.is_verified
         summary = "Only forced backups have been verified." if is_forced else "No backup has been verified."
-        packed_note = " (packed)" if newest.is_packed else ""
-        evidence = make_rows("Latest backup", _describe_backup_locations(newest) + packed_note)
+        note = " (packed)" if newest.is_packed else ""
+        if newest.is_damaged:
+            note = " (damaged)"
+        evidence = make_rows("Latest backup", _describe_backup_locations(newest) + note)
     evidence += make_rows("Not reached", text.join_with_and(unreachable))
     if code is not FindingCode.BACKUP_MISSING:
         step = make_manual_step(step.message)

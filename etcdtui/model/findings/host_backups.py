@@ -137,9 +137,9 @@ def check_truncated_listings(view: ClusterView, health: ClusterHealth) -> Iterat
                 make_rows(
                     "Note",
                     f"Subdirectories of {text.sanitize(facts.backup_directory)} are left out first, "
-                    "then the oldest files.",
+                    f"then the oldest files. {MANUAL_REMOVAL_CAUTION}",
                 ),
-                make_manual_step(f"Move old backups off the host. {MANUAL_REMOVAL_CAUTION}"),
+                make_manual_step("Copy old backups off the host and delete them there."),
                 host.name,
             )
 

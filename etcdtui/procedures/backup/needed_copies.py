@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
@@ -14,6 +14,7 @@ from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_loca
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.open_runs import list_open_runs
 from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.text import format_count
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +54,16 @@ def find_needed_copies(
     return needed
 
 
+def describe_needed_backups(needed: Sequence[NeededCopy]) -> Iterator[str]:
+    for run in dict.fromkeys(entry.run for entry in needed):
+        count = len({entry.backup.stamp for entry in needed if entry.run == run})
+        kept = f"{format_count(count, 'old backup')} {'is' if count == 1 else 'are'} kept"
+        if run:
+            yield f"{kept} for {run}. If nobody needs that run, abandon it with :resume in the dashboard."
+        else:
+            yield f"{kept} because no other copy is known to be readable."
+
+
 def get_copy_key(copy: BackupCopy) -> tuple[Location, str, str]:
     return copy.location, copy.file_set.directory, copy.file_set.stamp
 
@@ -62,11 +73,15 @@ def _find_newest_copies(
 ) -> Iterator[NeededCopy]:
     """Yield the copies of the newest backup, unless one that stays is known to be readable.
 
-    If that backup is encrypted everywhere, or its local copy is damaged, the next older one is needed too.
+    The newest verified one is needed too. So is the next older one if a backup is packed, encrypted
+    everywhere, or damaged on this machine, because its size then says nothing.
     """
     unavailable = find_unavailable_locations(view)
+    has_plausible_backup = False
     # A forced backup does not take the place of a clean one.
     for backup in sorted(list_own_backups(view), key=lambda backup: backup.dirty):
+        if has_plausible_backup and not backup.is_verified:
+            continue
         usable = [copy for copy in backup.copies if copy.is_usable]
         read = [copy for copy in usable if _can_be_compared(copy)]
         damaged = [copy for copy in read if not _has_verified_contents(copy)]
@@ -77,8 +92,10 @@ def _find_newest_copies(
             return
         unread_locations = tuple(dict.fromkeys(copy.location for copy in staying))
         yield from (NeededCopy(backup, copy, "", unread_locations) for copy in leaving if not copy.encrypted)
-        if not damaged and any(not copy.encrypted for copy in (*leaving, *staying)):
+        plain = [copy for copy in (*leaving, *staying) if not (damaged or copy.encrypted or copy.is_packed)]
+        if any(copy.is_verified for copy in plain):
             return
+        has_plausible_backup = has_plausible_backup or bool(plain)
 
 
 def _can_be_compared(copy: BackupCopy) -> bool:

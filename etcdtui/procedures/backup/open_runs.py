@@ -31,7 +31,7 @@ class OpenRun:
 def list_open_runs(view: ClusterView, runs: Iterable[RunRecord]) -> Iterator[OpenRun]:
     """A replacement is not among them. It needs only the newest backup, which is kept anyway."""
     for run in runs:
-        if get_kind(run.kind).reads_backups and (run.is_alive or run.is_resumable or run.is_retriable):
+        if get_kind(run.kind).reads_backups and (run.is_alive or run.is_resumable or run.is_half_done):
             until = -math.inf if run.kind == "restore-undone" else run.started_at + CLOCK_MARGIN_SECONDS
             yield OpenRun(f"the open run “{sanitize(run.title)}”", until)
     for lock in (lock.main for lock in map(view.recall_lock, view.hosts) if lock):
@@ -53,4 +53,4 @@ def are_locks_unread(view: ClusterView) -> bool:
 def _could_locks_be_read(view: ClusterView) -> bool:
     """Without SSH they never are, and that must not stop pruning for good."""
     gaps = list_unknown(*map(view.observe_lock, view.hosts))
-    return any(gap.reason is not UnknownReason.NOT_CONFIGURED for gap in gaps)
+    return bool(gaps) and all(gap.reason is not UnknownReason.NOT_CONFIGURED for gap in gaps)

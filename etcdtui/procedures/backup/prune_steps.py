@@ -38,7 +38,12 @@ from etcdtui.procedures.backup.downloads.download import DOWNLOAD_RECORD_FILE
 from etcdtui.procedures.backup.downloads.fetch_steps import FETCHED_MANIFEST_FILE
 from etcdtui.procedures.backup.foreign_backups import describe_exempt_backups
 from etcdtui.procedures.backup.host_selection import MAX_CLOCK_OFFSET_SECONDS
-from etcdtui.procedures.backup.needed_copies import NeededCopy, find_needed_copies, get_copy_key
+from etcdtui.procedures.backup.needed_copies import (
+    NeededCopy,
+    describe_needed_backups,
+    find_needed_copies,
+    get_copy_key,
+)
 from etcdtui.procedures.backup.open_runs import are_locks_unread
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.procedure import (
@@ -214,17 +219,13 @@ def _determine_origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
     return origin
 
 
-def list_removable_backups(
-    view: ClusterView, locations: BackupLocations, now: float, runs: Iterable[RunRecord] = ()
-) -> tuple[PruneCandidate, ...]:
-    """List everything to remove: backups by location, newest first, and then manifests without files."""
-    return _select_removable(view, locations, now, runs)[0]
-
-
-def _select_removable(
+def select_removable(
     view: ClusterView, locations: BackupLocations, now: float, runs: Iterable[RunRecord]
 ) -> tuple[tuple[PruneCandidate, ...], list[NeededCopy]]:
-    """Return what to remove, and the copies that are kept although they are past their retention."""
+    """Return what to remove, and the copies that are kept although they are past their retention.
+
+    Backups come by location and newest first, and then manifests without files.
+    """
     expired = [
         PruneCandidate(ruling.backup.key, ", ".join(ruling.reasons))  # type: ignore[arg-type]
         for outcome in apply_retention_rules(view, locations, now).values()
@@ -234,13 +235,6 @@ def _select_removable(
     needed_keys = {get_copy_key(entry.copy) for entry in needed}
     backups = (candidate for candidate in expired if get_copy_key(candidate.copy) not in needed_keys)
     return (*backups, *_find_orphaned_manifests(view, locations)), needed
-
-
-def _describe_needed_backups(needed: Sequence[NeededCopy]) -> Iterator[str]:
-    for run in dict.fromkeys(entry.run for entry in needed):
-        count = len({entry.backup.stamp for entry in needed if entry.run == run})
-        reason = f"for {run}" if run else "because no newer one is known to be readable"
-        yield f"{format_count(count, 'old backup')} {'is' if count == 1 else 'are'} kept {reason}."
 
 
 def _find_orphaned_manifests(view: ClusterView, locations: BackupLocations) -> Iterator[PruneCandidate]:
@@ -388,8 +382,8 @@ class Pruner:
         view = context.refresh_backup_listings(LISTING_TIMEOUT)
         require_clocks_in_sync(view, locations)
         _require_local_listing(view)
-        removable, needed = _select_removable(view, locations, context.now(), context.list_runs())
-        notes = [*_describe_needed_backups(needed), _describe_kept_backups(view, locations, context.now())]
+        removable, needed = select_removable(view, locations, context.now(), context.list_runs())
+        notes = [*describe_needed_backups(needed), _describe_kept_backups(view, locations, context.now())]
         if removable and are_locks_unread(view):
             notes.append("Without SSH, it was not checked whether a colleague is restoring a backup.")
         return removable, " ".join(filter(None, notes))

@@ -9,7 +9,7 @@ from etcdtui.advice_text import Advice, attach_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.backups.locations import Location, LocationKind
+from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind
 from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
@@ -23,7 +23,7 @@ from etcdtui.openshift.host.disk_usage import (
     build_usage_script,
     parse_usage,
 )
-from etcdtui.procedures.backup.needed_copies import find_needed_copies, get_copy_key
+from etcdtui.procedures.backup.needed_copies import describe_needed_backups, find_needed_copies, get_copy_key
 from etcdtui.procedures.backup.recent_backup import drop_unavailable_locations
 from etcdtui.procedures.cluster_checks import refuse_unconfirmed_member_list
 from etcdtui.procedures.engine.changes import StepChange
@@ -109,13 +109,7 @@ def find_superseded_data(
     verified copy off the cluster, except OpenShift's own and those that are still needed.
     """
     usages = list(replaced_member_data) if assess_cluster(view).health.quorum.has_majority else []
-    copies = [
-        copy
-        for backup in list_own_backups(drop_unavailable_locations(view))
-        if backup.is_off_cluster and not backup.is_pre_update
-        for copy in backup.copies
-        if copy.location == Location(LocationKind.HOST, host)
-    ]
+    copies = _list_duplicated_copies(view, host)
     needed_keys = {get_copy_key(entry.copy) for entry in find_needed_copies(view, copies)}
     usages += [
         PathSize(f"{file.directory}/{file.name}", file.size)
@@ -124,6 +118,22 @@ def find_superseded_data(
         for file in copy.file_set.files
     ]
     return tuple(sorted(usages, key=lambda usage: -usage.size))
+
+
+def summarise_kept_backups(view: ClusterView, host: str) -> LabelledLines:
+    """Say why backups stay although they have a copy off the cluster, or the user would delete them."""
+    needed = find_needed_copies(view, _list_duplicated_copies(view, host))
+    return tuple(("Kept", message) for message in describe_needed_backups(needed))
+
+
+def _list_duplicated_copies(view: ClusterView, host: str) -> list[BackupCopy]:
+    return [
+        copy
+        for backup in list_own_backups(drop_unavailable_locations(view))
+        if backup.is_off_cluster and not backup.is_pre_update
+        for copy in backup.copies
+        if copy.location == Location(LocationKind.HOST, host)
+    ]
 
 
 def make_disk_steps(decision: RepairDecision) -> tuple[Step, ...]:

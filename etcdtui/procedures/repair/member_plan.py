@@ -35,7 +35,7 @@ from etcdtui.procedures.obstacle_checks import (
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import member_checks
-from etcdtui.procedures.repair.disk_steps import summarise_disk_repair
+from etcdtui.procedures.repair.disk_steps import summarise_disk_repair, summarise_kept_backups
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.repair.member_steps import get_repair_strategy, make_repair_steps
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
@@ -132,6 +132,7 @@ class RepairRequest:
         procedure = _announce_restart(view, procedure, decision)
         summary = (
             *procedure.summary,
+            *(summarise_kept_backups(view, host) if action is Action.FREE_DISK else ()),
             *_summarise_other_problems(view, decision),
             ("Quorum", member_checks.describe_remaining_votes(view, member_id)),
         )

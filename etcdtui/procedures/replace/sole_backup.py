@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from etcdtui.model.backups.locations import Location, LocationKind
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup, list_own_backups
 from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.needed_copies import find_needed_copies
@@ -37,10 +37,12 @@ def list_backup_risks(view: ClusterView, *hosts: str) -> list[BackupRisk]:
         newest = needed[0]
         labels = (entry.copy.location.label for entry in needed if entry.backup is newest.backup)
         names = join_with_and(list(dict.fromkeys(labels)))
+        is_newest = newest.backup is next(iter(list_own_backups(view)), None)
+        subject = f"{'the newest' if is_newest else 'a needed one'}, {newest.backup.stamp},"
         if not newest.unread_locations:
-            return [BackupRisk(f"the newest, {newest.backup.stamp}, is only on {names}")]
+            return [BackupRisk(f"{subject} is only on {names}")]
         others = join_with_and([sanitize(location.label) for location in newest.unread_locations])
-        return [BackupRisk(f"the newest, {newest.backup.stamp}, is on {names}; not checked: {others}")]
+        return [BackupRisk(f"{subject} is on {names}; not checked: {others}")]
     if find_latest_current_backup(view, off_cluster=True):
         return []
     searched = [host.name for host in view.hosts if host.facts.value and host.facts.value.has_host_access]

@@ -14,6 +14,7 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.backup.prune_steps import select_removable
 from tests.support.clusters.views import NOW, make_healthy_view, make_member
 
 STAMP = "2026-09-21_020000"
@@ -107,3 +108,8 @@ def make_forced_copy(location: Location, day: int) -> BackupCopy:
         stamp=stamp_after_days(day),
         suffix=suffix,
     )
+
+
+def list_removable_backups(view, locations, now, runs=()):
+    removable, _ = select_removable(view, locations, now, runs)
+    return removable

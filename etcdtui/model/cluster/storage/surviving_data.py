@@ -279,6 +279,8 @@ def measure_backup_gap(
         return BackupGap(backup.stamp, f"{subject} is from another cluster.", comparable=False)
     if not backup.has_both_files:
         return BackupGap(backup.stamp, f"{subject} is incomplete.", comparable=False)
+    if backup.is_damaged:
+        return BackupGap(backup.stamp, f"{subject} is damaged.", comparable=False)
     if newest is None:
         reason = "no etcd data could be read" if unread else "no etcd data found"
         return BackupGap(backup.stamp, f"{subject}: loss unknown, {reason}.")

@@ -27,7 +27,6 @@ from etcdtui.procedures.backup.foreign_backups import describe_exempt_backups
 from etcdtui.procedures.backup.prune_steps import (
     apply_retention_rules,
     format_by_location,
-    list_removable_backups,
     remove_backup_copy,
 )
 from etcdtui.procedures.engine.events import UserAnswer
@@ -36,7 +35,12 @@ from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
-from tests.support.backups.listed_copies import ARCHIVE_BYTES, SNAPSHOT_BYTES, make_manifest
+from tests.support.backups.listed_copies import (
+    ARCHIVE_BYTES,
+    SNAPSHOT_BYTES,
+    list_removable_backups,
+    make_manifest,
+)
 from tests.support.clusters.views import NOW, make_healthy_view, make_host_view, make_member
 from tests.support.prechecks.scenario import confirm_after
 from tests.support.procedures.fakes import FAST_INTERVALS, FakeContext, run_procedure
@@ -279,7 +283,7 @@ def test_open_recovery_keeps_the_backups_from_before_it(
     cluster: FakePruneContext, kind: str, is_open: bool, is_kept: bool
 ) -> None:
     run = Mock(
-        kind=kind, title="It", started_at=NOW, is_alive=False, is_resumable=is_open, is_retriable=False
+        kind=kind, title="It", started_at=NOW, is_alive=False, is_resumable=is_open, is_half_done=False
     )
     assert bool(list_removable_backups(cluster.view(), cluster.backup_locations, NOW, [run])) is not is_kept
 
