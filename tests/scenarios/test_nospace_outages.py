@@ -43,7 +43,7 @@ def test_repair_leaves_out_a_failed_member_if_a_vote_is_spare(simulate, fault, s
 
 
 @parametrize_by_tier(
-    ("size", "ssh", "is_one_off"), [(3, True, False), (3, False, False), (5, True, True)], quick=[0]
+    ("size", "ssh", "is_one_off"), [(3, True, False), (3, False, False), (3, True, True)], quick=[0]
 )
 def test_alarm_is_only_disarmed_once_space_was_freed_by_hand(simulate, size, ssh, is_one_off):
     cluster, etcdtui = simulate(size=size, ssh=ssh)

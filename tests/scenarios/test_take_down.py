@@ -5,7 +5,7 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.lab.object_store import NODES
+from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.advice.node_maintenance import check_take_down, describe_refused_members
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.retention import RetentionRule
@@ -19,6 +19,7 @@ from etcdtui.procedures.states import StepState
 from etcdtui.procedures.take_down import observe_for_take_down
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject, keep_restarting
+from tests.sim.machines import build_machine
 from tests.sim.operators import DAY
 from tests.sim.user import User
 from tests.simulation.statements import list_nodes_that_can_go_down
@@ -67,6 +68,18 @@ def test_api_servers_that_cannot_be_inspected_are_named(simulate, is_degraded):
     verdict = ask(etcdtui, 0xA2)
     (warning,) = (warning for warning in verdict.warnings if warning.code is Refusal.LAST_API_SERVER)
     assert verdict.allowed and ("operator reports" in warning.reason) == is_degraded
+    etcdtui.take_backup()
+    assert all("API server" in etcdtui.user.messages[key] for key in ("answer", "verdict"))
+
+
+@pytest.mark.tier("ci")
+def test_failed_api_server_beside_an_unchecked_one_keeps_the_third_node_up(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    crash_api_servers(cluster, NODE_1, NODE_3)
+    cluster.hosts[NODE_3].ssh_fault = "silent"
+    etcdtui.wait(30)
+    assert f"{NODE_3} could not be checked" in ask(etcdtui, 0xA2).blockers[0].reason
 
 
 def test_early_answer_uses_the_probes_of_the_copy(simulate):
@@ -192,7 +205,31 @@ def test_routine_work_waits_while_a_member_is_missing(simulate, lose_member):
     for request in (RepairRequest(0xA2), DefragmentRequest()):
         with pytest.raises(NotAllowed, match="a member is missing") as refusal:
             etcdtui.plan(request)
-        assert refusal.value.next_step or "status" in refusal.value.message
+        assert refusal.value.next_step or "status" in refusal.value.hint
+
+
+@pytest.mark.tier("ci")
+def test_failed_machine_beside_a_complete_control_plane_is_no_missing_member(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    cluster.store.create(MACHINES, build_machine("left-over") | {"status": {"phase": "Failed"}})
+    view = etcdtui.wait(120)
+    assert "left-over" in [node.name for node in assess_cluster(view).nodes]
+    assert ask(etcdtui, 0xA2).allowed
+
+
+@pytest.mark.tier("ci")
+def test_urgent_defragmentation_is_finished_although_its_first_turn_ends_the_urgency(simulate):
+    cluster, etcdtui = simulate(machines="none")
+    leave_replacement_waiting(cluster, etcdtui)
+    cluster.set_database_size(live=48 * KIB, free=int(0.7 * cluster.etcd.quota))
+    follower = next(
+        host for host in cluster.etcd.quorum.hosts if host.data.member_id != cluster.etcd.quorum.leader_id
+    )
+    follower.data.file_bytes = int(0.8 * cluster.etcd.quota)
+    etcdtui.wait(30)
+    etcdtui.complete(etcdtui.plan(DefragmentRequest()))
+    assert len(cluster.list_changes("defrag")) == 2
 
 
 @pytest.mark.tier("ci")

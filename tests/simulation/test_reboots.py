@@ -42,5 +42,5 @@ def test_wrong_answer_of_a_backup_is_a_violation(trials, monkeypatch, details, b
 def test_backup_that_fails_at_the_reboot_that_it_allowed_is_a_violation(trials, monkeypatch):
     cases = [parse_case(f"backup,4.19,3,ssh,resume,{seed},reboots") for seed in range(8)]
     assert not any(trials.run(case).signature for case in cases)
-    monkeypatch.setattr(second_node, "_is_going_down", lambda view, name: False)
+    monkeypatch.setattr(second_node, "_may_be_going_down", lambda *_: False)
     assert any("fails at the reboot" in trials.run(case).signature for case in cases)

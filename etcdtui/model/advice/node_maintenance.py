@@ -126,7 +126,11 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
     # Refusals come first. Beside a crashing member, only that one is allowed, which must not read as a yes.
     sentences = [*_describe_blocked_members(verdicts)]
     sentences.append(f"One member can go down now: {_format_candidates([row for row, _ in allowed])}.")
-    if warnings := _find_common([verdict.warnings for _, verdict in allowed]):
+    # A warning about the API servers may apply to one member only, and matters most.
+    all_warnings = (warning for _, verdict in allowed for warning in verdict.warnings)
+    about_api = [warning for warning in all_warnings if warning.code is Refusal.LAST_API_SERVER][:1]
+    common = _find_common([verdict.warnings for _, verdict in allowed])
+    if warnings := tuple(dict.fromkeys((*about_api, *common))):
         sentences.append(Advice("Note:", _summarize(warnings)))
     return MaintenanceVerdict(True, Advice(*sentences), warnings, member_verdicts=verdicts)
 

@@ -82,6 +82,21 @@ def decide_size(view: ClusterView) -> ControlPlaneSize:
     return ControlPlaneSize(minimum, count + (count % 2 == 0 and is_filling and is_intact))
 
 
+def list_vacant_nodes(view: ClusterView) -> list[ClusterNode]:
+    """Return the nodes without a member, also one that is joining or leaving, because a rollout follows that.
+
+    A Machine that is merely left over beside a complete control plane does not count.
+    """
+    vacant = [node for node in join_nodes(view) if node.row is None]
+    if len(join_nodes(view)) - len(vacant) < decide_size(view).intended:
+        return vacant
+    return [node for node in vacant if node.api_node or node.machine is None or _is_on_its_way(node)]
+
+
+def _is_on_its_way(node: ClusterNode) -> bool:
+    return node.is_usable and node.machine is not None and node.machine.provisioning
+
+
 def count_node_members(members: Iterable[Member]) -> int:
     """Count the voters that fill a place in the control plane."""
     return len({member.name for member in members if not member.learner} - {"", BOOTSTRAP_MEMBER_NAME})

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from etcdtui import text
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
+from etcdtui.model.cluster.control_plane_size import list_vacant_nodes
 from etcdtui.model.cluster.health import (
     ELECTION_SECONDS,
     ClusterHealth,
@@ -181,6 +182,7 @@ def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[
     node_count = health.expected_members or len(join_nodes(view))
     summary = f"{member_count} for {node_count} control plane nodes: {tolerance_note}."
     step = problems[0].step if problems else make_manual_step("Compare the member list with the nodes.")
+    is_only_leftover = not list_vacant_nodes(view) and all(problem.node.row is None for problem in problems)
     is_routine = is_exchange_running(view, health) and (not problems or step.kind is NextStepKind.WAIT)
     yield Finding(
         FindingCode.WORK_IN_PROGRESS if is_routine else FindingCode.MEMBERS_MISSING,
@@ -190,7 +192,7 @@ def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[
         make_rows("Cause", *(f"{problem.summary}." for problem in problems))
         + make_rows("Members", health.summary),
         step,
-        caution="Do not reboot other nodes.",
+        caution="" if is_only_leftover else "Do not reboot other nodes.",
         effect_of=(SPLIT_CLUSTER_FINDING_KEY, "exchange"),
         cause=problems[0].cause if problems else None,
         is_routine=is_routine,

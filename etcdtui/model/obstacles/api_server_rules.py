@@ -31,16 +31,21 @@ def require_other_api_server(situation: Situation) -> Iterator[Obstacle]:
     operator = get_seen(view.platform.find_operator("kube-apiserver"), None)
     hint = Advice("To see why, run:", _LIST_PODS)
     has_own_failed = situation.target is not None and is_api_server_ready(view, situation.target) is False
-    if failed and failed == peers and not has_own_failed:
+    if failed and not ready and not has_own_failed:
         reason = f"{name} has the last working API server: none is ready on {join_labels(failed)}"
+        if unchecked := [row for row in peers if row not in failed]:
+            reason = (
+                f"{name} may have the last working API server: none is ready on {join_labels(failed)}, "
+                f"and {join_labels(unchecked)} could not be checked"
+            )
         yield Obstacle(Refusal.LAST_API_SERVER, reason, Advice("Bring another one back first.", hint))
     elif failed:
         reason = f"the API server is not ready on {join_labels(failed)}"
         yield Obstacle.from_warning(Refusal.LAST_API_SERVER, reason, hint)
     elif not ready and operator is not None and operator.is_failing:
-        reason = f"the kube-apiserver operator reports a fault, so only {name} may have a working API server"
+        reason = "the kube-apiserver operator reports a fault, so other API servers may be down"
         yield Obstacle.from_warning(Refusal.LAST_API_SERVER, reason, hint)
-    elif not ready and peers and all(row.member.id in view.probes for row in peers):
+    elif not ready and peers and any(row.member.id in view.probes for row in situation.voters):
         reason = f"the API server was not checked on {join_labels(peers)}"
         hint = Advice("To check it, run:", _LIST_PODS)
         yield Obstacle(Refusal.LAST_API_SERVER, reason, hint, kind=ObstacleKind.UNCHECKED)

@@ -101,6 +101,8 @@ def require_health_apart_from_nospace(situation: Situation) -> Iterator[Obstacle
 
 def require_spare_vote_beside_detached(situation: Situation) -> Iterator[Obstacle]:
     """A member that is being defragmented fails its health probes, so the kubelet may restart it."""
+    if situation.health.has_space_again:
+        return  # none is defragmented
     detached = [row for row in situation.voters if row.is_detached]
     if detached and 2 * (len(situation.voters) - len(detached) - 1) <= len(situation.voters):
         manual = situation.view.hints.format_help_command("maintenance")

@@ -22,6 +22,7 @@ DISK_RESERVE_BYTES = 64 << 20  # must stay free in addition to a new database fi
 class Action(Enum):
     TAKE_DOWN = auto()  # for a reboot
     DEFRAGMENT = auto()
+    START_DEFRAGMENTATION = auto()  # in addition, when it is planned
     LEAD = auto()
     CLEAR_NOSPACE = auto()
     REPAIR = auto()  # without stopping any etcd

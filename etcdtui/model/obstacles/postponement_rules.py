@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.control_plane_size import list_vacant_nodes
 from etcdtui.model.cluster.measurements.quota import QUOTA_WARNING_FRACTION
-from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.obstacles.obstacle import Obstacle
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.obstacles.situation import Situation
@@ -21,14 +21,9 @@ POSTPONEMENT_CODES = (Refusal.MEMBER_MISSING, Refusal.UNFINISHED_RUN)
 
 
 def require_no_missing_member(situation: Situation) -> Iterator[Obstacle]:
-    """This includes a node that is joining or leaving, because a rollout follows that."""
-    view = situation.view
-    if vacant := [sanitize(node.name, 100) for node in join_nodes(view) if node.row is None]:
+    if vacant := [sanitize(node.name, 100) for node in list_vacant_nodes(situation.view)]:
         place = f" on {join_with_and(vacant)}" if all(vacant) else ""
-        hint = Advice(
-            "Deal with that first. For the next step, run:", view.hints.format_cli_command("status")
-        )
-        yield Obstacle(Refusal.MEMBER_MISSING, f"a member is missing{place}", hint)
+        yield Obstacle(Refusal.MEMBER_MISSING, f"a member is missing{place}", _advise_next_step(situation))
 
 
 def postpone_defragmentation(situation: Situation) -> Iterator[Obstacle]:
@@ -57,4 +52,9 @@ def _postpone(situation: Situation) -> Iterator[Obstacle]:
     yield from require_no_missing_member(situation)
     if run := find_shared_run(situation.view):
         reason = f"a {run.lock.noun} is still open"
-        yield Obstacle(Refusal.UNFINISHED_RUN, reason, "Wait until it has finished, or has been abandoned.")
+        yield Obstacle(Refusal.UNFINISHED_RUN, reason, _advise_next_step(situation))
+
+
+def _advise_next_step(situation: Situation) -> str:
+    command = situation.view.hints.format_cli_command("status")
+    return Advice("Deal with that first. For the next step, run:", command)

@@ -206,9 +206,10 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_target_caught_up,
         require_room_for_copy,
         require_dependable_peers,
-        postpone_defragmentation,
         accept_restarts(_ANY_RESTART),
     ),
+    # Only at the start, because the first member's turn may end the urgency.
+    Action.START_DEFRAGMENTATION: (postpone_defragmentation,),
     Action.LEAD: (
         require_healthy_target,
         require_follower_that_reaches_all,

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from etcdtui.advice_text import Advice
-from etcdtui.errors import Cancelled, EtcdTuiError
+from etcdtui.errors import Cancelled, EtcdTuiError, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.hints import explain_hint
@@ -132,25 +132,27 @@ def _check_no_debug_pod(context: StepContext, host: str) -> CheckResult:
 @deferred_work
 def _skip_if_going_down(context: StepContext, report: Reporter, work: Work, host: str) -> CheckResult:
     """The user was told that this node can reboot, so that must not fail the backup."""
+    is_unreachable = False
     try:
         result = work(context, report)
     except Cancelled:
         raise
     except EtcdTuiError as error:
-        result = CheckResult(False, str(error))
-    if not result.allowed and _is_going_down(context.refresh_view(REFRESH_TIMEOUT), host):
-        raise NotNeeded(f"{host} is down or about to go down.")
+        result, is_unreachable = CheckResult(False, str(error)), isinstance(error, Unreachable)
+    if not result.allowed and _may_be_going_down(context.refresh_view(REFRESH_TIMEOUT), host, is_unreachable):
+        raise NotNeeded(f"{host} may be going down. {result.reason}")
     return result
 
 
-def _is_going_down(view: ClusterView, name: str) -> bool:
+def _may_be_going_down(view: ClusterView, name: str, is_unreachable: bool) -> bool:
     """If no member responds, our own link may be at fault, and the copy is worth another try."""
     rows = assess_cluster(view).health.members
     row = next((row for row in rows if row.host and row.host.name == name), None)
     if row is None or row.host is None or not any(other.is_voting for other in rows):
         return False
     leaving_nodes = {departure.node for departure in find_departures(get_seen(view.platform.nodes, ()))}
-    return row.host.link.problem is not None or not row.is_voting or row.member.name in leaving_nodes
+    is_silent = is_unreachable or row.host.link.problem is not None
+    return is_silent or not row.is_voting or row.member.name in leaving_nodes
 
 
 @deferred_work

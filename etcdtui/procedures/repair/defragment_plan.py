@@ -30,7 +30,7 @@ from etcdtui.model.advice.risks import (
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.obstacles.obstacle import Action
+from etcdtui.model.obstacles.obstacle import Action, find_blocker
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 from etcdtui.openshift.operators import DISABLE_DEFRAG_PATH
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
@@ -132,6 +132,10 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
         verdict = check_defragmentation(view, member_health.member.id)
         if not verdict.allowed:
             raise NotAllowed(verdict.reason, code=verdict.code)
+    if blocker := find_blocker(Intent(Action.START_DEFRAGMENTATION).list_obstacles(view)):
+        raise NotAllowed(
+            f"The defragmentation can wait, and {blocker.reason}.", blocker.hint, code=blocker.code
+        )
     obstacles = _INTENT.list_obstacles(view)
     risks = list_risks(obstacles)
     defect = " ".join(describe_known_defects(health, view.hints))

@@ -17,6 +17,8 @@ from etcdtui.ui.screen_state import ScreenState
 
 MAX_STEP_LINES = 3
 STATE_LAG_SECONDS = 2.0  # for this long, the screen may not know of a new backup
+MAX_ANSWER_AGE_SECONDS = 60.0  # only new probes would show whether it still holds
+_OUTDATED_ANSWER = "The backup is verified. Before a reboot, press m on the member in the dashboard."
 _COMMANDS_AND_LABELS = {
     NextStepKind.DIAGNOSE: ("diagnose", "Diagnose"),
     NextStepKind.REPAIR: ("fix", "Repair"),
@@ -88,8 +90,9 @@ def _render_reboot_answer(
     run: DisplayedRun, answer: DisplayedStep, state: ScreenState | None, width: int
 ) -> list[Line]:
     """A refusal replaces the answer, or that would still say yes while the first node is rebooting."""
-    message = answer.message
-    if state is not None and run.clock() - answer.prompted_at >= STATE_LAG_SECONDS:
+    age = run.clock() - answer.prompted_at
+    message = answer.message if age < MAX_ANSWER_AGE_SECONDS else _OUTDATED_ANSWER
+    if state is not None and age >= STATE_LAG_SECONDS:
         message = describe_refused_members(state.view) or message
     lines = wrap_line((("→ ", Role.KEY), (run.format_prose(message), Role.STRONG)), width, 2)
     lines = truncate_lines(lines, MAX_STEP_LINES + 1, width)

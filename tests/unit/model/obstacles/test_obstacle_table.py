@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.advice.node_maintenance import check_take_down
+from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.platform import PoolFacts
@@ -111,8 +112,9 @@ def test_change_of_members_is_refused_in_read_only_mode(action):
 
 
 @pytest.mark.parametrize("action", NEEDING_PEERS)
-def test_peer_that_was_not_queried_is_told_from_one_that_has_failed(action):
+def test_peer_that_was_not_queried_is_told_from_one_that_has_failed(action, monkeypatch):
     view = make_maintenance_ready_view()
+    monkeypatch.setattr(ClusterHealth, "has_space_again", False)  # or else the NOSPACE repair pauses nobody
     for fault, kind in ((Fault.REFUSED, ObstacleKind.FAULT), (Fault.NOT_QUERIED, ObstacleKind.UNKNOWN)):
         endpoints = (*view.endpoints[:2], make_down_endpoint(3, fault, "no answer"))
         blocker = find_blocker(ask(replace(view, endpoints=endpoints), action))
