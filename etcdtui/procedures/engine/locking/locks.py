@@ -282,7 +282,7 @@ class RunLocks:
             other_locks: dict[str, Lock] = {}
             for host_name, outcome in self._ask_hosts(lock_host, group).items():
                 if isinstance(outcome, Failure):
-                    failures[host_name] = str(outcome.error)
+                    failures[host_name] = outcome.error.message
                     hint = outcome.error.hint or hint
                     if isinstance(outcome.error, Unreachable):
                         unreachable_hosts.add(host_name)
