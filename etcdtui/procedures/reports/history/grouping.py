@@ -22,6 +22,7 @@ from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.text import join_with_and
 
 SAME_EVENT_SECONDS = 10.0  # between the times that two sources give for one event
+OUTAGE_NOTICE_SECONDS = 30.0  # the API fails at once, but a loss of quorum is reported only when confirmed
 AFTERMATH_SECONDS = 120.0  # the API and the operator's conditions recover this much later than etcd
 REPEAT_SECONDS = 600.0  # the longest pause between entries that share a line
 _ABSENCES = (Disruption.MEMBER_AWAY, Disruption.MEMBER_RESET, Disruption.HOST_AWAY, Disruption.BOOT)
@@ -65,7 +66,9 @@ def _is_effect(entry: HistoryEntry, cause: HistoryEntry) -> bool:
         return False
     periods = cause.active_periods
     if periods is None:
-        periods = ((cause.start - SAME_EVENT_SECONDS, cause.end),)
+        is_api_outage = cause.rank is Rank.OUTAGE and entry.kind is Disruption.NO_SERVICE
+        lead_seconds = OUTAGE_NOTICE_SECONDS if is_api_outage else SAME_EVENT_SECONDS
+        periods = ((cause.start - lead_seconds, cause.end),)
     has_begun_within = any(start <= entry.start <= end + SAME_EVENT_SECONDS for start, end in periods)
     return has_begun_within and entry.end <= periods[-1][1] + AFTERMATH_SECONDS
 
