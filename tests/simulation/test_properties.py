@@ -11,6 +11,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.lab.object_store import HOST_SECRETS, MACHINES
 from etcdtui.lab.operators.quorum_guard import OVERRIDE_KEY
+from etcdtui.model.obstacles import postponement_rules
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.bare_metal.hosts import HOSTS_PATH
 from etcdtui.openshift.operators import build_redeployment_patch
@@ -263,6 +264,7 @@ def test_second_etcdtui_that_ignores_the_locks_is_reported(plan, monkeypatch):
     world.referee.begin(run)
     apply_event(world, "locks-taken")
     monkeypatch.setattr(RunLocks, "acquire", lambda *args, **options: PASSED)
+    monkeypatch.setattr(postponement_rules, "find_shared_run", lambda view: None)
     with violates(Property.LOCK, "second etcdtui"):
         apply_event(world, "second-etcdtui")
         world.cluster.advance(120)
