@@ -33,6 +33,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "writes during the snapshot": "enter-stale,4.16,5,ssh,resume,9710755,login=none,saved=outdated,"
+    "faults=lasting,two-backups,restored-before,slow-link,fault-disk-full:3:0:planning:running:0,"
+    "others-commit-and-fail:0:663:decision:running:200",
     "declined undo that keeps the lock": "undo-half-done,4.16,3,ssh,abandon,62,login=none,saved=outdated,"
     "faults=lasting,leaves=declines,at=942,hours=336,later=nospace,returns=colleague,lagging,chooses-host,"
     "restored-before,restored-by-hand,booted,hosts-return,skips",

@@ -212,13 +212,12 @@ def _verify_and_write_manifest(
 
 
 def _estimate_time_taken(view: ClusterView, backup: BackupSet, *, just_taken: bool) -> float:
-    """Return the time at which the snapshot was written, on the local clock."""
+    """Return the time at which the snapshot was started, on the local clock."""
     facts = next((host.facts.value for host in view.hosts if host.name == backup.host), None)
     clock_offset = facts.clock_offset if facts else None
     modified_on_host = backup.snapshot.modified if backup.snapshot else backup.last_modified
     written_at = modified_on_host - (clock_offset or 0.0)
-    if just_taken:
-        return written_at
     host_clock = facts.clock if facts else UNKNOWN_CLOCK
     stamp_time = resolve_backup_time(backup.stamp, written_at, host_clock)
-    return stamp_time.timestamp if stamp_time else written_at
+    # The file of a new backup was not copied, so its time is better than a stamp that disagrees with it.
+    return stamp_time.timestamp if stamp_time and (stamp_time.certain or not just_taken) else written_at

@@ -478,10 +478,8 @@ def test_mtime_is_the_backup_time_only_if_it_matches_the_file_name_in_some_time_
     estimate = _estimate_time_taken(replace(make_small_cluster_view(), hosts=()), file_set, just_taken=False)
     assert estimate < script_time + 301
     assert (estimate >= script_time) is is_accurate
-    assert (
-        _estimate_time_taken(replace(make_small_cluster_view(), hosts=()), file_set, just_taken=True)
-        == script_time + later
-    )
+    estimate = _estimate_time_taken(replace(make_small_cluster_view(), hosts=()), file_set, just_taken=True)
+    assert estimate == (script_time if 0 <= later <= 300 else script_time + later)
 
 
 def test_truncated_manifest_does_not_replace_the_manifest_on_the_host(tmp_path):
