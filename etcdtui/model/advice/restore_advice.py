@@ -270,7 +270,7 @@ def _describe_smallest_loss(view: ClusterView, gaps: Sequence[BackupGap]) -> str
     """Describe what restoring the most recent usable backup would lose."""
     usable_gaps = [backup_gap for backup_gap in gaps if backup_gap.comparable]
     if not usable_gaps:
-        statement = qualify_missing_backup(view, "No backup of this cluster is known")
+        statement = qualify_missing_backup(view, "No usable backup of this cluster is known")
         return f"{statement} {describe_searched_directories(view)}".strip()
     # Compare by revisions, then by time. A backup whose loss in revisions is unknown comes last.
     smallest = min(

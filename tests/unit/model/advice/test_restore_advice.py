@@ -95,9 +95,12 @@ def test_advice_names_what_restoring_the_best_backup_would_lose():
     )
     assert advice.answer == "NO. etcd is healthy. A restore would lose 400 revisions (1 h)."
     assert len(advice.backup_descriptions) == 2 and "900 revisions" in advice.backup_descriptions[0]
-    assert "No backup of this cluster is known." in advise_restore(make_healthy_view(), survivors, []).reason
+    assert (
+        "No usable backup of this cluster is known."
+        in advise_restore(make_healthy_view(), survivors, []).reason
+    )
     other = advise_restore(make_healthy_view(), survivors, [make_aged_backup(3600, 5000, "other")])
-    assert "No backup of this cluster is known." in other.reason
+    assert "No usable backup of this cluster is known." in other.reason
 
 
 def test_quorum_restore_is_offered_only_when_quorum_is_known_to_be_lost():
