@@ -33,6 +33,11 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "quorum guard of an old restore beside a failed member": "restore-outage,4.19,5,ssh,resume,9720302,"
+    "login=none,saved=none,leaves=by-hand,at=443,hours=336,later=stopped-majority,lagging",
+    "restore that is taken over after a declined undo": "undo-half-done,4.19,3,ssh,resume,9720156,"
+    "login=none,saved=outdated,faults=lasting,leaves=declines,at=373,hours=72,later=stopped-member,"
+    "returns=colleague,lagging,hosts-return,slow-link",
     "writes during the snapshot": "enter-stale,4.16,5,ssh,resume,9710755,login=none,saved=outdated,"
     "faults=lasting,two-backups,restored-before,slow-link,fault-disk-full:3:0:planning:running:0,"
     "others-commit-and-fail:0:663:decision:running:200",

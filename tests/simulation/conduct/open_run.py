@@ -40,9 +40,12 @@ class OpenRun:
 
     def note_takeover(self, procedure):
         world, self._former_run = self._world, self.run
-        self.run = world.runs[procedure.id] = copy.copy(self.run)
+        # After an undo that was declined, the hosts have the record of the restore, and not of the undo.
+        undone = self.run.undone
+        taken = undone if undone and procedure.kind != self.run.procedure.kind else self.run
+        self.run = world.runs[procedure.id] = copy.copy(taken)
         self.run.procedure, self.run.ending = procedure, None
-        self.run.own_run_ids = {*self.run.own_run_ids, procedure.id}
+        self.run.own_run_ids = {*self._former_run.own_run_ids, procedure.id}
 
     def note_resume(self):
         world, run = self._world, self.run

@@ -10,7 +10,7 @@ healthy.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from etcdtui.advice_text import Advice, ShellCommand
@@ -49,15 +49,22 @@ FINAL_PHASE = "Turn on quorum guard, verify health"
 # -- quorum guard
 
 
-def make_disable_guard_step(*, prompt: str = "Turn off the quorum guard until the new member votes?") -> Step:
-    """Build the step that turns the quorum guard off, after a confirmation."""
+def make_disable_guard_step(
+    *,
+    prompt: str = "Turn off the quorum guard until the new member votes?",
+    require_safe: Callable[[StepContext], None] | None = None,
+) -> Step:
+    """Build the step that turns the quorum guard off, after a confirmation.
+
+    ``require_safe`` can refuse the write, and is not asked if the guard is off already.
+    """
     return Step(
         key=GUARD_OFF_KEY,
         title="Turn off the quorum guard",
         explanation="With one healthy member fewer, the etcd operator refuses the necessary rollout. "
         "A later step turns the quorum guard on again. "
         "If this run ends before then, etcdtui reminds you at every start.",
-        action=_make_guard_writes(quorum_guard.build_disable_patch(), off=True),
+        action=_make_guard_writes(quorum_guard.build_disable_patch(), off=True, require_safe=require_safe),
         effects=Effect.DISABLES_GUARD,
         gate=Gate(GateKind.CONFIRM, prompt=prompt, action="Turn off"),
         already_done=_check_guard_state(off=True),
@@ -116,11 +123,15 @@ def _check_guard_state(context: StepContext, *, off: bool) -> CheckResult:
     return CheckResult(is_off is off, f"The quorum guard is {'off' if is_off else 'on'}.")
 
 
-def _make_guard_writes(shown_patch: Mapping[str, Any], *, off: bool) -> ApiWrites:
+def _make_guard_writes(
+    shown_patch: Mapping[str, Any], *, off: bool, require_safe: Callable[[StepContext], None] | None = None
+) -> ApiWrites:
     def list_missing(context: StepContext) -> Iterator[Write]:
         etcd = context.get_api_client().get(ETCD_PATH)
         if quorum_guard.is_disabled(etcd) is off:
             return
+        if require_safe:
+            require_safe(context)
         if off:
             yield Write("patch", ETCD_PATH, quorum_guard.build_disable_patch())
         else:  # an empty overrides object that is left behind would block OpenShift updates

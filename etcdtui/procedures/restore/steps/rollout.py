@@ -140,7 +140,7 @@ def _make_guard_off_step(decision: RestoreTargets) -> Step:
         else "A later step turns it on again."
     )
     return replace(
-        make_disable_guard_step(),
+        make_disable_guard_step(require_safe=_require_safe_rollout),
         explanation=f"With one member, the etcd operator refuses every rollout. {follow_up}",
         gate=Gate(),
         make_gate=None,
@@ -231,7 +231,10 @@ def list_redeployment_writes(context: StepContext, decision: RestoreTargets, pat
 
 
 def _require_safe_rollout(context: StepContext) -> None:
-    """Members may have joined and failed while the run was paused, and a rollout restarts the others."""
+    """Members may have joined and failed while the run was paused, and a rollout restarts the others.
+
+    Turning the quorum guard off can be enough to start one, because it may be holding a revision back.
+    """
     view = context.view()
     if obstacle := find_blocker(list_obstacles(view, Action.RESTART_RESTORED, WHOLE_CLUSTER)):
         raise NotAllowed(
