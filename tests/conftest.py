@@ -23,10 +23,11 @@ from etcdtui.monitoring.state_directory import verification_records
 pytest_plugins = [
     "pytester",
     "tests.support.tiers",
+    "tests.support.parts",
     "tests.support.quick_selection",
     "tests.support.logged_exceptions",
     "tests.support.lab_settings",
-    "tests.support.second_run",
+    "tests.support.results",
     "tests.sim.fixtures",
 ]
 

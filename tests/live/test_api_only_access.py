@@ -223,7 +223,7 @@ def parse_step_state(line: str) -> tuple[str, str]:
     return event.get("step", ""), event.get("state", "")
 
 
-@pytest.mark.parametrize("phase", [pytest.param(f"open {HOST}", marks=pytest.mark.long), "take"])
+@pytest.mark.parametrize("phase", [f"open {HOST}", "take"])
 def test_backup_killed_with_a_debug_pod_resumes_and_leaves_no_debug_pod(
     monitor: LabMonitor, phase: str
 ) -> None:

@@ -372,7 +372,6 @@ KILL_POINTS = [
 ]
 
 
-@pytest.mark.long
 def test_backup_killed_at_every_step_resumes_and_takes_a_single_snapshot(
     backup_lab: BackupLab, first_stamp: str
 ) -> None:

@@ -40,12 +40,7 @@ from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
-MARK_BY_DRILL = {
-    "timeouts": pytest.mark.slowness,
-    "ssh-is-back": pytest.mark.long,
-    "no-writes": pytest.mark.long,
-    "power-cut": pytest.mark.long,
-}
+MARK_BY_DRILL = {"timeouts": pytest.mark.slowness}
 
 
 class DrillPlayer:

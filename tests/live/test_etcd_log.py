@@ -8,13 +8,13 @@ import pytest
 
 from tests.live.lab_monitor import ObservedState, monitor_lab
 from tests.live.labs import Lab
-from tests.live.versions import ETCD_DIRECTORIES, MARKED_VERSIONS
+from tests.live.versions import ETCD_DIRECTORIES, VERSIONS
 
 pytestmark = pytest.mark.live
 MIN_POLLS = 5
 
 
-@pytest.mark.parametrize("version", MARKED_VERSIONS)
+@pytest.mark.parametrize("version", VERSIONS)
 def test_monitoring_writes_nothing_to_the_etcd_log(version: str, tmp_path: Path) -> None:
     with Lab(etcd_dir=ETCD_DIRECTORIES[version], keys=50) as lab, monitor_lab(lab, tmp_path) as monitor:
         read_times: dict[str, set[float | None]] = {}

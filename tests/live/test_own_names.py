@@ -91,7 +91,6 @@ def test_backup_interrupted_under_the_address_is_resumed_and_listed(lab, tmp_pat
         assert [bool(backup["proven"]) for backup in backups] == [True, True]
 
 
-@pytest.mark.long
 def test_restore_interrupted_under_the_address_is_resumed_and_undone(lab, tmp_path):
     released, state = extract_release("0.6.0", tmp_path), tmp_path / "etcdtui"
     config = select_host("door1", None, None, ())

@@ -72,7 +72,6 @@ def run_etcdtui(program, *args):
     return process.returncode, output
 
 
-@pytest.mark.long
 def test_state_saved_under_the_old_default_cluster_name_is_not_used_for_another_cluster(
     released, use_context, tmp_path
 ):

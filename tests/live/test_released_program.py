@@ -137,7 +137,6 @@ def test_backup_interrupted_in_an_earlier_release_is_resumed_and_verified(
 
 
 @with_release("0.1.0a")
-@pytest.mark.long
 def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the_script(
     released, monitor: LabMonitor, state
 ):
@@ -157,7 +156,6 @@ def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the
 
 
 @with_release("0.2.0")
-@pytest.mark.long
 def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(released, state, tmp_path):
     with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
         run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
@@ -176,7 +174,6 @@ def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(r
 
 
 @with_release("0.1.0a")
-@pytest.mark.long
 def test_replacement_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     before = read_key_revisions(monitor)
     target = monitor.observe().member(FAILED_NODE).member.id
@@ -190,7 +187,7 @@ def test_replacement_interrupted_in_an_earlier_release_is_finished(released, mon
     assert before <= read_key_revisions(monitor)
 
 
-@with_release("0.1.0b", pytest.param("0.4.0", marks=pytest.mark.long))  # the formats of the journal
+@with_release("0.1.0b", "0.4.0")  # the formats of the journal
 def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     monitor.lab.run_action("freeze", FAILED_NODE)
     run_released_program(released, monitor, state, "repair", FAILED_NODE, until=("end", "verifying"))
@@ -206,7 +203,6 @@ def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor:
 
 
 @with_release("0.3.0")
-@pytest.mark.long
 def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
@@ -222,7 +218,6 @@ def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monit
 
 
 @with_release("0.4.0")
-@pytest.mark.long
 def test_undo_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
@@ -250,7 +245,6 @@ def finish_restore(monitor: LabMonitor, state):
 
 
 @with_release("0.5.0")
-@pytest.mark.long
 def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished(
     released, monitor: LabMonitor, state, tmp_path
 ):
@@ -269,7 +263,6 @@ def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished
 
 
 @with_release("0.5.0")
-@pytest.mark.long
 def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released, state, tmp_path):
     with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
         run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
@@ -285,7 +278,6 @@ def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released
 
 
 @with_release("0.5.0")
-@pytest.mark.long
 def test_replacement_that_took_openshift_for_plain_etcd_is_stopped_and_finished_by_a_new_plan(
     released, monitor: LabMonitor, state, tmp_path
 ):
@@ -361,7 +353,6 @@ def test_earlier_release_and_this_one_keep_each_other_out_during_a_takeover_and_
 
 
 @with_release("0.6.0")
-@pytest.mark.long
 def test_replacement_of_an_earlier_release_is_taken_over_and_finished(
     released, monitor: LabMonitor, state, tmp_path
 ):

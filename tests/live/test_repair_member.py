@@ -32,7 +32,6 @@ REPAIR_STEPS = {
     "stop-chrony": "clock",
     "expire-kubelet-cert": "approve",
 }
-LONG_FAULTS = {"hang-start"}  # the rig ends a frozen etcd with the same step
 
 
 @pytest.fixture(scope="module")
@@ -87,13 +86,7 @@ def inject_fault(monitor: LabMonitor, fault: str) -> None:
         )
 
 
-@pytest.mark.parametrize(
-    ("fault", "step"),
-    [
-        pytest.param(fault, step, marks=pytest.mark.long if fault in LONG_FAULTS else ())
-        for fault, step in REPAIR_STEPS.items()
-    ],
-)
+@pytest.mark.parametrize(("fault", "step"), REPAIR_STEPS.items())
 def test_faulty_member_is_repaired_in_place_without_losing_keys(
     monitor: LabMonitor, tmp_path: Path, fault: str, step: str
 ) -> None:

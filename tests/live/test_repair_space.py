@@ -61,7 +61,6 @@ def is_fragmented(row: MemberHealth) -> bool:
     return database is not None and database.is_worth_defragmenting
 
 
-@pytest.mark.long
 def test_nospace_repair_succeeds_only_after_the_oversized_keys_are_deleted(tmp_path: Path) -> None:
     """A rollout is in progress, and cannot finish while the alarm is raised."""
     with Lab(keys=300) as lab, monitor_lab(lab, tmp_path) as monitor:
@@ -118,7 +117,6 @@ def test_defragmentation_shrinks_every_member_and_does_the_leader_last(
     assert read_key_revisions(monitor) == before
 
 
-@pytest.mark.long
 def test_full_database_accepts_writes_again_after_the_repair(tmp_path: Path) -> None:
     """On the oldest etcd. The rig repairs the newest, through the API."""
     with Lab(etcd_dir=ETCD_DIRECTORIES[VERSIONS[0]], keys=300) as lab, monitor_lab(lab, tmp_path) as monitor:
@@ -144,7 +142,6 @@ def test_full_database_accepts_writes_again_after_the_repair(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("lab", ["none"], indirect=True)
-@pytest.mark.long  # test_repair_member.py kills a repair
 def test_killed_defragmentation_through_the_api_is_resumed(
     monitor: LabMonitor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

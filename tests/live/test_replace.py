@@ -73,7 +73,6 @@ def test_lost_machine_is_replaced_with_only_ssh(tmp_path, monkeypatch):
         assert before <= read_key_revisions(monitor)
 
 
-@pytest.mark.long  # each replacement also removes a member
 def test_leftover_member_without_a_node_is_removed_and_not_replaced(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
@@ -85,7 +84,6 @@ def test_leftover_member_without_a_node_is_removed_and_not_replaced(
     assert not {"guard off", "secrets", "host"} & {step.key for step in run.plan.steps}
 
 
-@pytest.mark.long
 def test_replacement_that_was_left_after_a_manual_removal_is_finished_as_advised(monitor, tmp_path):
     client, operations = LabClient(monitor.lab), Operations(monitor.cluster, tmp_path)
     before = read_key_revisions(monitor)

@@ -101,7 +101,6 @@ def test_restore_brings_back_the_backup_and_keeps_the_old_data(monitor, simulate
     restore_backup(monitor, SimulatedTwin(monitor, simulate), tmp_path)
 
 
-@pytest.mark.long  # test_restore_releases.py and test_released_program.py also undo a restore
 def test_undo_from_another_machine_brings_back_the_later_keys(monitor, simulate, tmp_path):
     twin = SimulatedTwin(monitor, simulate)
     plan, simulated_restore = restore_backup(monitor, twin, tmp_path)

@@ -45,7 +45,6 @@ def own_directories(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("release", ["4.5", "4.10"])
-@pytest.mark.long
 def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node(
     release: str, tmp_path: Path
 ) -> None:
@@ -73,7 +72,6 @@ def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node
 
 
 @pytest.mark.skipif(not NEWER_ETCD, reason="ETCDTUI_TEST_NEWER_ETCD names no etcd of 3.5.10 or later")
-@pytest.mark.long  # the rig runs this script, and the next test is killed during an older one
 def test_restore_killed_during_the_newest_script_completes_and_makes_watchers_relist(tmp_path: Path) -> None:
     with (
         Lab(keys=300, pace=0.2, etcd_dir=Path(NEWER_ETCD), release="newest") as lab,

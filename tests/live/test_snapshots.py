@@ -33,7 +33,7 @@ from etcdtui.model.membership.members import Member
 from etcdtui.openshift.objects.selectors import find_keys
 from etcdtui.procedures.backup.rehearsal import rehearse_restore
 from tests.data.record import DATA_DIRECTORY, EtcdCluster, find_etcd_binaries, run_command
-from tests.live.versions import MARKED_VERSIONS
+from tests.live.versions import VERSIONS
 from tests.support.backups.snapshot_files import damage_randomly, recompute_digest
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -195,7 +195,7 @@ def _b64(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-@pytest.fixture(scope="module", params=MARKED_VERSIONS)
+@pytest.fixture(scope="module", params=VERSIONS)
 def recorded(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[RecordedSnapshots]:

@@ -33,7 +33,7 @@ def create_jobs_directory(owner):
     [
         ("core", ("api", "ssh", "second", "api")),
         ("root", ("ssh",)),
-        pytest.param("core", ("second",), marks=pytest.mark.long),
+        ("core", ("second",)),
     ],
 )
 def test_backups_over_every_transport_share_an_existing_jobs_directory(owner, transports, tmp_path):

@@ -32,11 +32,7 @@ from tests.rig.driving import CONFIG, is_healthy, read_member_ids, run_as_root, 
 from tests.rig.layout import NODES
 from tests.rig.openshift import request_json, try_request
 
-pytestmark = [
-    pytest.mark.rig,
-    pytest.mark.usefixtures("rig"),
-    pytest.mark.long,
-]
+pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 
 SURVIVOR, *OTHERS = NODES
 CRON_JOB = "/usr/local/bin/cluster-backup.sh /home/core/assets/backup"

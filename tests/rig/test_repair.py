@@ -52,7 +52,7 @@ def assert_repaired():
     assert list_debug_pods() == []
 
 
-@pytest.mark.parametrize("transport", [pytest.param("api", marks=pytest.mark.long), "ssh"])
+@pytest.mark.parametrize("transport", ["api", "ssh"])
 def test_fix_command_restarts_a_frozen_member_and_spares_an_unrelated_etcd_on_the_node(transport):
     frozen = run_as_root(NODE, FIND_ETCD)
     if transport == "api":  # the API cannot tell a silent new etcd from a starting one

@@ -22,7 +22,6 @@ pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 NODE = NODES[1]
 
 
-@pytest.mark.long  # the lab replaces such a member over SSH
 def test_member_with_damaged_data_is_replaced_through_the_api_and_has_a_new_id(tmp_path):
     before = read_member_ids()
     with run_hosted_etcd(NODE), monitor_rig("api", tmp_path) as monitor:

@@ -48,7 +48,6 @@ def busy_cores():
 
 
 @pytest.mark.slowness
-@pytest.mark.long  # no lab can run beside it
 def test_first_status_command_without_ssh_reports_a_healthy_cluster_under_cpu_load(
     busy_cores, tmp_path, monkeypatch
 ):

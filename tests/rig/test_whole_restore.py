@@ -1,11 +1,9 @@
 """A restore, its undo and a second restore, as the clients of real API servers see them.
 
-The user has only SSH, and a backup that was made by hand. Each restore takes six minutes, so the test
-ends after the first, unless ETCDTUI_TEST_LONG is set.
+The user has only SSH, and a backup that was made by hand.
 """
 
 import http.client
-import os
 from functools import partial
 
 import pytest
@@ -91,8 +89,6 @@ def test_caches_and_an_informer_follow_each_restore(tmp_path):
         write("c")
         wait_until_all_clients_see(informer, {"a", "c"})
 
-        if not os.environ.get("ETCDTUI_TEST_LONG"):
-            return
         complete(monitor, operations.plan(UndoRequest(restore.id)), journal)
         wait_until_all_clients_see(informer, {"a", "b"})
         assert "HEALTHY" in run_etcdtui("ssh", "status")

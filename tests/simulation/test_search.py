@@ -18,8 +18,8 @@ from tests.simulation.scenes import SCENES
 from tests.simulation.starts import STARTS
 from tests.simulation.trial import Outcome
 
-SEEDS_BY_TIER = {"quick": range(5), "ci": range(5, 40), "all": range(40, 140)}
-UNPREPARED_SEEDS_BY_TIER = {"ci": range(750_000, 750_008), "all": range(750_008, 750_040)}
+SEEDS_BY_TIER = {"quick": range(5), "ci": range(5, 40), "all": range(40, 440)}
+UNPREPARED_SEEDS_BY_TIER = {"ci": range(750_000, 750_008), "all": range(750_008, 750_080)}
 # CI runs a start like each of these, or the same one in tests/scenarios.
 VARIANT_STARTS = {
     *("replace-unreachable", "replace-metal-new", "replace-metal-spare", "replace-metal-dead-bmc"),

@@ -1,4 +1,4 @@
-"""Selects tests by tier: ``quick`` is the README's command, ``ci`` is `.ci/run`, ``all`` is `.ci/run --all`.
+"""Selects tests by tier: ``quick`` is the README's command, `.ci/run` adds ``ci``, and the parts are ``all``.
 
 A test on real parts (``live`` or ``rig``) is in the last tier and any other test is in the first, unless it
 is marked with ``tier``. So a new real scenario costs CI no time until somebody decides that it should.
@@ -9,7 +9,6 @@ tier when pytest is given no path.
 from __future__ import annotations
 
 import functools
-import os
 import re
 from collections.abc import Container, Iterable
 from contextlib import suppress
@@ -92,12 +91,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         (selected if tier in tiers else deselected).append(item)
     config.hook.pytest_deselected(items=deselected)
     items[:] = selected
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_setup(item: pytest.Item) -> None:
-    if item.get_closest_marker("long") and not os.environ.get("ETCDTUI_TEST_LONG"):
-        pytest.skip("ETCDTUI_TEST_LONG is not set")
 
 
 def get_last_tier(config: pytest.Config) -> str:

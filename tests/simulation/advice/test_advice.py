@@ -36,7 +36,7 @@ CI_STATES = (
 PAIRS = [name for name in STATES if name.startswith(("same/", "two/", "refused/same/", "refused/two/"))]
 OTHERS = [name for name in STATES if name not in PAIRS]
 TIER_BY_STATE = (
-    dict.fromkeys((*OTHERS, *sample_states(PAIRS, 50)), "all")
+    dict.fromkeys((*OTHERS, *sample_states(PAIRS, 200)), "all")
     | dict.fromkeys(CI_STATES, "ci")
     | dict.fromkeys((*sample_states(OTHERS, 14), *sample_states(PAIRS, 10)), "ci")
     | dict.fromkeys(QUICK_STATES, "quick")
