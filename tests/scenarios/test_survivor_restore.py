@@ -180,6 +180,18 @@ def test_survivor_whose_manifest_is_gone_is_restored_and_its_wal_is_named(simula
 
 
 @CI
+@pytest.mark.parametrize(("release", "kind"), [("4.16", "restore"), ("4.19", "quorum-restore")])
+def test_both_scripts_announce_the_loss_of_the_wal_although_no_member_is_ahead(simulate, release, kind):
+    cluster, etcdtui = simulate(release=release)
+    inject(cluster, "stopped", NODE_2, NODE_3, settle_seconds=0)
+    etcdtui.wait(60)
+    plan = etcdtui.plan_quorum_restore(host=NODE_1)
+    assert (plan.kind, plan.decision.accept) == (kind, ())
+    assert dict(plan.summary)["Lost"] == "any writes still in the survivor's WAL"
+    assert "still in the survivor's WAL" in plan.get_step("begin").gate.prompt
+
+
+@CI
 def test_single_member_that_lost_quorum_by_adding_a_voter_continues_alone(simulate):
     cluster, etcdtui = simulate(size=1, machines="none")
     cluster.put("/wanted/after")

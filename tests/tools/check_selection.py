@@ -30,7 +30,9 @@ class SelectionCheck:
         for test_id in sorted(missing):
             print(f"Neither CI nor a part runs this test: {test_id}", file=sys.stderr)
         ran = len(others & passed)
-        print(f"Of {len(session.items)} tests, CI ran {ran}, and parts have {len(in_parts)}.", file=sys.stderr)
+        print(
+            f"Of {len(session.items)} tests, CI ran {ran}, and parts have {len(in_parts)}.", file=sys.stderr
+        )
         session.items.clear()  # or pytest would list them
         self.has_passed = not missing
 

@@ -57,5 +57,4 @@ def _make_offer(survey: Survey, survivor: Survivor) -> SurvivorOffer:
     except NotAllowed:  # the plan will name the repair of its host
         lost, _ = assess_survivor_loss(survey, survivor)
         return SurvivorOffer(survivor, lost)
-    usual_loss = describe_usual_loss(survey, survivor, drops_log=not route.uses_quorum_script)
-    return SurvivorOffer(survivor, route.lost, usual_loss=usual_loss)
+    return SurvivorOffer(survivor, route.lost, usual_loss=describe_usual_loss(survey, survivor))

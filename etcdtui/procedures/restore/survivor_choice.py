@@ -147,12 +147,11 @@ def _require_survivor_host(survey: Survey, host: HostView, database: Survivor) -
     return candidate
 
 
-def assess_survivor_loss(
-    survey: Survey, survivor: Survivor, drops_log: bool = False
-) -> tuple[str, tuple[AcceptableRisk, ...]]:
+def assess_survivor_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple[AcceptableRisk, ...]]:
     """Describe the data that the survivor lacks, or may lack, and return the risks to accept.
 
-    With ``drops_log``, only its database is kept. A write can be acknowledged before a member applies it.
+    The loss is never "nothing". A write can be acknowledged before the survivor applies it, or stores that it
+    was committed. A copy of the database lacks such a write, and ``--force-new-cluster`` discards it.
     """
     loss = survey.data.measure_loss(survivor)
     losses: list[str] = []
@@ -191,12 +190,10 @@ def assess_survivor_loss(
         losses[-1] += f" (maybe in {' or '.join(loss.unknown_backups)})"
     if foreign := join_with_and([database.name for database in loss.foreign]):
         losses.append(f"the data of another etcd cluster on {foreign}")
-    if drops_log:
-        losses.append("any writes still in the survivor's WAL")
-    return ", and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(risks)
+    return ", and ".join((*losses, "any writes still in the survivor's WAL")), tuple(risks)
 
 
-def describe_usual_loss(survey: Survey, survivor: Survivor, drops_log: bool) -> str:
+def describe_usual_loss(survey: Survey, survivor: Survivor) -> str:
     """Say how much a loss that cannot be counted usually is. Return "" if data may show a larger one."""
     loss = survey.data.measure_loss(survivor)
     if loss.revisions or loss.later_backup or loss.unknown_backups or loss.foreign or survivor.is_moved:
@@ -204,7 +201,7 @@ def describe_usual_loss(survey: Survey, survivor: Survivor, drops_log: bool) -> 
     amount = "that is usually the last few seconds of acknowledged writes."
     if loss.unread or loss.gone:  # they may have gone on without it
         return f"If the survivor was up to date, {amount}"
-    return f"No member has a newer database, so {amount}" if drops_log else ""
+    return f"No member has a newer database, so {amount}"
 
 
 def _describe_writes_after(database: Survivor) -> str:

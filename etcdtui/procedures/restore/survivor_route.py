@@ -33,7 +33,7 @@ def choose_survivor_route(survey: Survey, requested_host: str | None) -> Survivo
     survivor, host = candidate.survivor, candidate.host.name
     assert survivor is not None
     why = explain_snapshot_route(candidate)
-    lost, risks = assess_survivor_loss(survey, survivor, drops_log=bool(why))
+    lost, risks = assess_survivor_loss(survey, survivor)
     if why:
         reasons += (f"{host} {why}, so cluster-restore.sh restores its own database.",)
     return SurvivorRoute(candidate, survivor, not why, lost, (*risks, *candidate.risks), reasons)

@@ -43,7 +43,7 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
     restore_plan = make_quorum_plan(make_quorum_survey(900, 950, 900))
     decision = restore_plan.decision
     assert decision.recovery.host == "masternode2" and decision.revision == 950 and decision.accept == ()
-    assert decision.lost == "nothing: masternode2 has the newest data"
+    assert decision.lost == "any writes still in the survivor's WAL"
     assert restore_plan.kind == "quorum-restore" and restore_plan.needs_locks
     assert [k for k in list_step_keys(restore_plan) if not k.startswith(("stop", "aside"))] == [
         *("check", "no rollout", "begin", "resources", "label", "caches", "start kubelets"),
@@ -64,9 +64,9 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
 
 def test_discarding_newer_data_of_another_member_requires_a_typed_phrase() -> None:
     decision = make_quorum_decision(make_quorum_survey(900, 950, 900), "masternode1")
-    assert [a.phrase for a in decision.accept] == [
-        "lose 50 revisions"
-    ] and decision.lost == "50 revisions of masternode2"
+    assert [a.phrase for a in decision.accept] == ["lose 50 revisions"] and decision.lost.startswith(
+        "50 revisions of masternode2, and "
+    )
     assert (
         "1 revision of masternode2"
         in make_quorum_decision(make_quorum_survey(900, 901, 900), "masternode1").lost
@@ -253,7 +253,7 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
     assert step.goal is not None
     context = cast(StepContext, FakeContext(make_healthy_view(), runner))
     runner.on("endpoint", "status", out=format_endpoint_status(cast(Any, decision), revision=960))
-    assert "Lost: nothing" in step.goal.check(context).reason
+    assert "Lost: any writes still in the survivor's WAL" in step.goal.check(context).reason
     lossy_goal = (
         quorum_plan.build(
             "q", "prod", make_quorum_decision(make_quorum_survey(900, 950, 970), "masternode2"), ()
@@ -261,7 +261,10 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
         .get_step("etcd")
         .goal
     )
-    assert lossy_goal is not None and "Lost: 20 revisions of masternode3." in lossy_goal.check(context).reason
+    assert (
+        lossy_goal is not None
+        and "Lost: 20 revisions of masternode3, and" in lossy_goal.check(context).reason
+    )
     runner.on("endpoint", "status", out=format_endpoint_status(cast(Any, decision), revision=949))
     assert not step.goal.check(context).allowed and "not the same data" in step.goal.check(context).reason
     runner.on("member", "list", out=format_member_list("masternode9"))
@@ -271,12 +274,11 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
 def test_loss_is_called_small_without_a_condition_only_if_no_database_can_be_newer() -> None:
     survey = make_quorum_survey(900, 950, 900)
     behind, newest, _ = survey.survivors
-    known = describe_usual_loss(survey, newest, drops_log=True)
+    known = describe_usual_loss(survey, newest)
     assert known.startswith("No member has a newer database") and "acknowledged writes" in known
-    assert describe_usual_loss(survey, newest, drops_log=False) == ""
-    assert describe_usual_loss(survey, behind, drops_log=True) == ""
+    assert describe_usual_loss(survey, behind) == ""
     unread = Survivor("masternode3", "masternode3", error="It does not answer.")
     survey = make_quorum_survey(surviving=(behind, newest, unread))
-    assert survey.data.unknown_backups and describe_usual_loss(survey, newest, drops_log=True) == ""
+    assert survey.data.unknown_backups and describe_usual_loss(survey, newest) == ""
     survey = make_restore_survey(make_backup_copy(), surviving=(behind, newest, unread))
-    assert "If the survivor was up to date" in describe_usual_loss(survey, newest, drops_log=True)
+    assert "If the survivor was up to date" in describe_usual_loss(survey, newest)
