@@ -1,7 +1,7 @@
 """The rules that derive a cause from the evidence. The first rule that matches wins.
 
 They are ordered by how much they explain. The rules for members that do not respond are in
-``unreachable_rules``.
+``machine_rules`` and ``unreachable_rules``.
 """
 
 from __future__ import annotations
@@ -21,7 +21,14 @@ from etcdtui.model.cluster.operators.operator_progress import (
 )
 from etcdtui.model.cluster.probes.probe import ConnectionAttempt, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.diagnosis import exit_rules, host_rules, invariant_rules, peer_url_rules, unreachable_rules
+from etcdtui.model.diagnosis import (
+    exit_rules,
+    host_rules,
+    invariant_rules,
+    machine_rules,
+    peer_url_rules,
+    unreachable_rules,
+)
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_WITHOUT_API_STEP,
     Cause,
@@ -502,7 +509,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     host_rules.diagnose_wrong_hostname,
     _diagnose_changed_hostname,
     unreachable_rules.diagnose_changed_host_key,
-    unreachable_rules.diagnose_machine_down,
+    machine_rules.diagnose_machine_down,
     host_rules.diagnose_unusable_filesystem,
     host_rules.diagnose_runtime_of_stopped_member,
     host_rules.diagnose_etcd_beside_failing_kubelet,

@@ -1,7 +1,7 @@
 """Rules that locate the failure of a member that does not respond.
 
-etcdctl always reports "context deadline exceeded". These rules distinguish between a missing machine, a
-missing, crashing or frozen process, and a broken network path.
+etcdctl always reports "context deadline exceeded". These rules distinguish between a missing, crashing or
+frozen process and a broken network path. The rule for a missing machine is in ``machine_rules``.
 """
 
 from __future__ import annotations
@@ -9,7 +9,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice
-from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.measurements.expected_delays import MAX_DEFRAGMENTATION_SECONDS
 from etcdtui.model.cluster.operators.operator_progress import (
@@ -17,12 +16,11 @@ from etcdtui.model.cluster.operators.operator_progress import (
     count_quiet_seconds,
     list_condition_rows,
 )
-from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MachineInfo, StartupPhase
+from etcdtui.model.cluster.probes.probe import ConnectionAttempt, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 from etcdtui.model.sources.problems import Fault
-from etcdtui.model.sources.unknown import is_absent
 from etcdtui.text import format_duration, join_with_and
 
 # How long the kubelet lets etcd's container start up (startupProbe) before restarting it.
@@ -30,122 +28,7 @@ STARTUP_PROBE_SECONDS = 190.0
 _PORTS_OPEN_SECONDS = 30.0  # By this time etcd has opened its ports, unless it is waiting for something.
 # From this many runnable processes per CPU on, a missing response says nothing about etcd.
 OVERLOADED_LOAD_PER_CPU = 3.0
-# After this long without a write, a defragmentation has failed or is hanging.
-REBOOT_GRACE_SECONDS = 300.0  # For this long, an unreachable machine may just be rebooting.
-_NODE_DELETED = EvidenceRow("Node", "the API has no such node")
-
-
-def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
-    """Detect a host that is unreachable, as confirmed by its node or by the other hosts."""
-    if evidence.is_responding or evidence.host_was_inspected:
-        return None
-    login = evidence.view.find_first_login(evidence.row.host) if evidence.row.host else None
-    if login is not None and not evidence.client_attempts:
-        summary = f"{evidence.name} has not been checked: waiting for {login.waiting_for}"
-        return Diagnosis(Cause.UNKNOWN, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
-    node, machine_info = evidence.node, evidence.probe.machine
-    # Deleting a Node does not touch its machine, which may still exist or even reply.
-    has_machine = machine_info is not None and bool(machine_info.name) and not machine_info.is_gone
-    is_refusing = evidence.all_attempts_failed_with(Fault.REFUSED)
-    is_replying = is_refusing or any(attempt.connected for attempt in evidence.client_attempts)
-    machine = evidence.view.platform.find_machine(evidence.row.member.name)
-    may_have_machine = has_machine or (machine_info is None and not is_absent(machine))
-    is_given_up = evidence.is_node_deleted and not is_replying and not may_have_machine
-    if not evidence.is_host_unreachable:
-        if not is_given_up or not evidence.all_attempts_failed:
-            return None
-        return Diagnosis(
-            Cause.MACHINE_GONE,
-            f"{evidence.name}'s node has been deleted",
-            (_NODE_DELETED, *describe_connection_errors(evidence)),
-        )
-    if evidence.client_attempts and not evidence.all_attempts_failed:
-        return None
-    link_problem = evidence.row.host.link.problem if evidence.row.host else None
-    if evidence.is_accessed_via_api and link_problem is not None and link_problem.fault is not Fault.KUBELET:
-        # The API may have failed by itself. The message starts with the error of SSH, if that was tried.
-        access_reason = EvidenceRow("Host", link_problem.message)
-    elif evidence.is_accessed_via_api:
-        ways = evidence.row.host.failed_access_phrase if evidence.row.host else "through the API"
-        access_reason = EvidenceRow("Host", f"{evidence.host_name} is not reachable {ways}")
-    else:
-        access_reason = EvidenceRow("Host", f"SSH to {evidence.host_name} fails")
-    reasons = [access_reason, *describe_connection_errors(evidence)]
-    if any(attempt.connected for attempt in evidence.client_attempts):
-        # The kernel accepts connections, so the machine is running, but no process responds.
-        return Diagnosis(
-            Cause.HOST_OVERLOADED,
-            f"{evidence.name}'s host is up, but not responding: overloaded, or a hung disk",
-            tuple(reasons),
-            step="Check load, disk and memory from its console. Do not replace it",
-            command="",
-            based_on_timeout=True,
-        )
-    if evidence.is_node_deleted:
-        reasons.append(_NODE_DELETED)
-    if machine_info is not None:
-        # A Machine stays Running while its host is dead, so it decides only if it is gone or stopped.
-        is_deciding = machine_info.name and (machine_info.is_gone or machine_info.is_stopped)
-        reasons.insert(0 if is_deciding else len(reasons), _describe_machine(machine_info))
-    if machine_info is not None and machine_info.is_gone:
-        summary = f"{evidence.name}'s machine is gone"
-        return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
-    if is_given_up and evidence.client_attempts:
-        summary = f"{evidence.name}'s host is unreachable and its node was deleted"
-        return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons))
-    if node is not None and node.ready:
-        reasons.append(EvidenceRow("Node", "still Ready, as it is for 40 s after the last heartbeat"))
-    elif node is not None:
-        node_reason = f" ({node.reason})" if node.reason else ""
-        reasons.insert(1, EvidenceRow("Node", f"not Ready{node_reason}"))
-    is_stopped = machine_info is not None and machine_info.is_stopped
-    confirmed_by_api = is_stopped or (node is not None and not node.ready)
-    if confirmed_by_api and evidence.client_attempts:
-        confidence = Confidence.CERTAIN
-    elif confirmed_by_api or evidence.client_attempts:
-        confidence = Confidence.LIKELY
-    else:
-        confidence = Confidence.UNSURE
-    summary = (
-        f"{evidence.name}'s machine is stopped"
-        if is_stopped
-        else f"{evidence.name}'s host is down or cut off"
-    )
-    if is_refusing and not is_stopped:  # only a running machine refuses
-        summary = f"{evidence.name}'s host cannot be read, and refuses etcd connections"
-        confidence = Confidence.UNSURE
-    link = evidence.row.host.link if evidence.row.host else None
-    is_probe_late = evidence.probe.own_host_problem and evidence.probe.own_host_problem.fault is Fault.SILENT
-    if confidence is Confidence.UNSURE and is_probe_late and link is not None and link.problem is None:
-        summary = f"{evidence.name}'s host has not answered the probe yet"
-        return Diagnosis(Cause.NOT_READ, summary, tuple(reasons), confidence, based_on_timeout=True)
-    based_on_timeout = confidence is not Confidence.CERTAIN  # a busy host would look the same
-    if evidence.seconds_in_state < REBOOT_GRACE_SECONDS or confidence is Confidence.UNSURE:
-        first_step = "Start its machine" if is_stopped else "Check its console: it may be rebooting"
-        restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
-        fallback_step = "Diagnose it again in 5 minutes"
-        if evidence.health.level is HealthLevel.NO_QUORUM:
-            fallback_step = Advice("Restore if no member can be recovered:", restore)
-        step = Advice(f"{first_step}.", fallback_step)
-        return Diagnosis(
-            Cause.NODE_DOWN,
-            summary,
-            tuple(reasons),
-            confidence,
-            step,
-            advice=RecommendedAction.WAIT,
-            based_on_timeout=based_on_timeout,
-        )
-    has_quorum = evidence.health.level is not HealthLevel.NO_QUORUM
-    return Diagnosis(
-        Cause.NODE_DOWN,
-        summary,
-        tuple(reasons),
-        confidence,
-        "" if has_quorum else "Check its power, network and address before you consider a restore",
-        based_on_timeout=based_on_timeout,
-        may_need_replacement=True,
-    )
+NODE_DELETED_ROW = EvidenceRow("Node", "the API has no such node")
 
 
 def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
@@ -155,7 +38,7 @@ def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
     node_is_down = evidence.is_node_deleted or (evidence.node is not None and not evidence.node.ready)
     reasons = [EvidenceRow("SSH host key", "differs from the known one")]
     if node_is_down:
-        reasons.append(_NODE_DELETED if evidence.is_node_deleted else EvidenceRow("Node", "not Ready"))
+        reasons.append(NODE_DELETED_ROW if evidence.is_node_deleted else EvidenceRow("Node", "not Ready"))
     reasons += describe_connection_errors(evidence)
     return Diagnosis(
         Cause.ADDRESS_REUSED,
@@ -166,17 +49,6 @@ def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
         advice=RecommendedAction.REPAIR,
         may_need_replacement=True,
     )
-
-
-def _describe_machine(machine_info: MachineInfo) -> EvidenceRow:
-    if not machine_info.name:
-        return EvidenceRow("Machine", "the Machine API has no machine for it")
-    # The phase stays Running when the machine is switched off.
-    phase = "" if machine_info.is_stopped and machine_info.phase == "Running" else machine_info.phase
-    status = ", ".join(part for part in (phase, machine_info.state, machine_info.message) if part)
-    is_up = phase == "Running" and not machine_info.is_gone
-    caveat = ", which does not show that the host is up" if is_up else ""
-    return EvidenceRow("Machine", f"{machine_info.name}: {status or 'no status'}{caveat}")
 
 
 def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:

@@ -31,9 +31,9 @@ from etcdtui.model.diagnosis.causes import (
     Trait,
     has_trait,
 )
+from etcdtui.model.diagnosis.machine_rules import REBOOT_GRACE_SECONDS
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
-from etcdtui.model.diagnosis.unreachable_rules import REBOOT_GRACE_SECONDS
 from etcdtui.model.obstacles.votes import is_reported_corrupt
 from etcdtui.model.problems.held_steps import hold_back_step, make_answer_wait, wait_for_late_facts
 from etcdtui.model.sources.unknown import Unknown, get_seen

@@ -323,7 +323,7 @@ def test_advice_to_check_first_says_when_to_replace_the_member_only_if_there_is_
 
 
 def test_replacement_of_a_dead_host_is_allowed_on_a_condition_and_without_a_warning(monkeypatch):
-    monkeypatch.setattr("etcdtui.model.diagnosis.unreachable_rules.REBOOT_GRACE_SECONDS", 0.0)
+    monkeypatch.setattr("etcdtui.model.diagnosis.machine_rules.REBOOT_GRACE_SECONDS", 0.0)
     view = StillCluster("off").view()
     probe = replace(
         make_probe(fault=Fault.SILENT), own_host=None, own_host_problem=Problem(Fault.SILENT, "no SSH")
