@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.model.cluster.probes.probe import ContainerInfo, MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait, list_causes
+from etcdtui.model.diagnosis.causes import Cause, Diagnosis, RecommendedAction, Trait, has_trait, list_causes
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
@@ -95,50 +95,75 @@ def _assess_voter(
 
     ``survivor`` is the data that was found on its host. ``surveyed`` says whether the hosts were searched.
     """
-    intact = survivor is not None and survivor.is_usable
-    was_running = survivor is not None and survivor.is_usable and survivor.running
-    # A member that is down now has stopped since its data was read.
-    if row.is_running or (was_running and row.state is not MemberState.DOWN):
+    if _is_responding(row, survivor):
         return Prospect.RESPONDING
     diagnosis = get_diagnosis(view, row.member.id)
-    by_cause = _PROSPECT_BY_CAUSE.get(diagnosis.cause) if diagnosis else None
-    if diagnosis is not None and diagnosis.advice is RecommendedAction.REMOVE:
+    by_cause = _assess_cause(diagnosis)
+    if by_cause is Prospect.LOST or _can_never_start(view, row, diagnosis):
         return Prospect.LOST
-    facts = row.host.facts.value if row.host else None
-    if (
-        diagnosis
-        and diagnosis.cause is Cause.MISCONFIGURED
-        and facts
-        and facts.restore_pod is RestorePod.BACKUP
-    ):
-        return Prospect.LOST  # that pod never starts on existing data, and the usual one must not
-    node = find_member_node(view, row.member.id)
-    if not row.member.started and not (node and (node.host or node.api_node or node.machine)):
-        return Prospect.LOST  # it has no data and no known host; the API that could name one needs quorum
-    if by_cause is Prospect.LOST and diagnosis is not None and diagnosis.may_need_replacement:
-        by_cause = Prospect.DATA_UNCERTAIN  # a reversible cause has not been ruled out
-    link = row.host.link if row.host else None
-    # A host that has not responded yet may be off, unless it refused a connection.
-    is_reachable = (
-        link is not None and not link.problem and (link.read_at is not None or row.state is MemberState.DOWN)
-    )
-    if by_cause is Prospect.LOST or (by_cause is Prospect.HOST_DOWN and not intact):
-        return by_cause
     probe = view.probes.get(row.member.id)
-    own_host = probe.own_host if probe else None
-    is_unread = is_reachable and (not surveyed or (survivor is not None and survivor.unreadable))
-    is_silent = by_cause is None and row.state is MemberState.UNRESPONSIVE
-    if is_silent and (intact or is_unread) and probe and diagnosis and _is_etcd_seen_running(probe):
-        return _assess_silent_process(own_host.containers if own_host else (), diagnosis.cause)
-    if intact and by_cause is None and own_host is None:
-        return Prospect.DATA_UNCERTAIN  # only its log shows damage outside the database
-    if intact or (is_reachable and not surveyed):
-        return by_cause or Prospect.STOPPED
-    if not is_reachable:
+    if survivor is not None and survivor.is_usable:
+        return by_cause or _assess_intact_data(row, diagnosis, probe)
+    if by_cause is Prospect.HOST_DOWN or not _is_host_reachable(row):
         return Prospect.HOST_DOWN
-    if survivor is not None and survivor.unreadable:
+    if surveyed and not (survivor is not None and survivor.unreadable):
+        return _assess_unusable_data(survivor, diagnosis)
+    # Its data has not been read.
+    if by_cause is None and (silent := _assess_silent_process(row, diagnosis, probe)):
+        return silent
+    if surveyed:
         return Prospect.DATA_UNCERTAIN
-    # The data may only seem to be missing or foreign, because its disk is not mounted.
+    return by_cause or Prospect.STOPPED
+
+
+def _is_responding(row: MemberHealth, survivor: Survivor | None) -> bool:
+    was_running = survivor is not None and survivor.is_usable and survivor.running
+    # A member that is down now has stopped since its data was read.
+    return row.is_running or (was_running and row.state is not MemberState.DOWN)
+
+
+def _assess_cause(diagnosis: Diagnosis | None) -> Prospect | None:
+    """Return the prospect that follows from the cause alone, if any does."""
+    if diagnosis is None:
+        return None
+    prospect = _PROSPECT_BY_CAUSE.get(diagnosis.cause)
+    if prospect is Prospect.LOST and diagnosis.may_need_replacement:
+        return Prospect.DATA_UNCERTAIN  # a reversible cause has not been ruled out
+    return prospect
+
+
+def _can_never_start(view: ClusterView, row: MemberHealth, diagnosis: Diagnosis | None) -> bool:
+    """Return whether the member stays down, whatever the state of its data."""
+    if diagnosis is not None and diagnosis.advice is RecommendedAction.REMOVE:
+        return True
+    facts = row.host.facts.value if row.host else None
+    has_restore_pod = facts is not None and facts.restore_pod is RestorePod.BACKUP
+    if has_restore_pod and diagnosis is not None and diagnosis.cause is Cause.MISCONFIGURED:
+        return True  # that pod never starts on existing data, and the usual one must not
+    node = find_member_node(view, row.member.id)
+    # An unstarted member has no data, and the API that could name its host needs quorum.
+    return not row.member.started and not (node and (node.host or node.api_node or node.machine))
+
+
+def _is_host_reachable(row: MemberHealth) -> bool:
+    if row.host is None or row.host.link.problem:
+        return False
+    # A host that has not responded yet may be off, unless it refused a connection.
+    return row.host.link.read_at is not None or row.state is MemberState.DOWN
+
+
+def _assess_intact_data(
+    row: MemberHealth, diagnosis: Diagnosis | None, probe: MemberProbeResult | None
+) -> Prospect:
+    if silent := _assess_silent_process(row, diagnosis, probe):
+        return silent
+    if probe is None or probe.own_host is None:
+        return Prospect.DATA_UNCERTAIN  # only its log shows damage outside the database
+    return Prospect.STOPPED
+
+
+def _assess_unusable_data(survivor: Survivor | None, diagnosis: Diagnosis | None) -> Prospect:
+    """The data may only seem to be missing or foreign, because its disk is not mounted."""
     if diagnosis is not None and (diagnosis.may_need_replacement or diagnosis.cause is Cause.NOT_MOUNTED):
         return Prospect.DATA_UNCERTAIN
     is_mount_ruled_out = diagnosis is not None and ReversibleCause.MOUNT in diagnosis.ruled_out
@@ -155,11 +180,19 @@ def _is_etcd_seen_running(probe: MemberProbeResult) -> bool:
     )
 
 
-def _assess_silent_process(containers: Sequence[ContainerInfo], cause: Cause) -> Prospect:
-    if cause is Cause.FROZEN:
+def _assess_silent_process(
+    row: MemberHealth, diagnosis: Diagnosis | None, probe: MemberProbeResult | None
+) -> Prospect | None:
+    """Return the prospect of an etcd that runs but does not respond, or None for any other."""
+    if row.state is not MemberState.UNRESPONSIVE or diagnosis is None or probe is None:
+        return None
+    if not _is_etcd_seen_running(probe):
+        return None
+    if diagnosis.cause is Cause.FROZEN:
         return Prospect.STOPPED
+    containers = probe.own_host.containers if probe.own_host else ()
     has_crashed = not all(run.is_running or run.was_killed or run.is_cause_resolved for run in containers)
-    if has_crashed and has_trait(cause, Trait.INCONCLUSIVE | Trait.UNEXAMINED):
+    if has_crashed and has_trait(diagnosis.cause, Trait.INCONCLUSIVE | Trait.UNEXAMINED):
         return Prospect.DATA_UNCERTAIN  # it may be between two crashes
     return Prospect.WAITING_FOR_PEERS
 
