@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, count_node_members
 from etcdtui.model.cluster.platform import NodeFacts
@@ -91,6 +91,20 @@ class NodeInventory:
         return self.new.name == self.name and is_ready and has_machine and self.old.machine is None
 
 
+@dataclass(frozen=True, slots=True)
+class _Assignment:
+    """The hosts that can get a member, those that cannot, and the two of them that are the target's."""
+
+    live: Sequence[HostObjects]
+    lost: Sequence[HostObjects]
+    old: HostObjects | None
+    new: HostObjects | None
+
+    @property
+    def hosts(self) -> tuple[HostObjects, ...]:
+        return (*self.live, *self.lost)
+
+
 def take_inventory(
     plane: ControlPlane, target: Member, *, is_exchange: bool = False, claimed: Collection[str] = ()
 ) -> NodeInventory:
@@ -103,36 +117,21 @@ def take_inventory(
     kept_nodes = _list_member_nodes(plane, others)
     kept_machines = _list_member_machines(plane, kept_nodes, target.name)
     claimed = {*claimed, *(machine.node for machine in plane.machines if machine.name in claimed)}
-    machines = [m for m in plane.machines if m not in kept_machines and m.name not in claimed]
-    nodes = [node for node in plane.nodes if node.name not in kept_nodes and node.name not in claimed]
+    nodes, machines = _list_unused_objects(plane, kept_nodes, kept_machines, claimed)
     live, lost, failed = _sort_hosts(plane, nodes, machines, target.name if is_listed else "")
     vacancies = plane.size - count_node_members(others)
-    if len({host.name for host in (*live, *lost)}) > vacancies > 0:
+    if _count_hosts((*live, *lost)) > vacancies > 0:
         live = _pair_unlinked_objects(live, target.name, is_listed)
 
-    old = next((host for host in lost if host.is_called(target.name)), None)
-    new = next((host for host in live if host.is_called(old.name if old else target.name)), None)
-    if new and not old and (is_exchange or len(live) > vacancies) and (is_listed or vacancies <= 0):
-        live.remove(new)
-        lost.append(new)
-        old, new = new, None
-    elif new and old and is_exchange and is_listed and new.machine is None:
-        # The member works, so its Node is no successor, although its Machine has failed.
-        live.remove(new)
-        lost.remove(old)
-        old, new = HostObjects(old.name, new.node, old.machine), None
-        lost.append(old)
-    # Hosts with different names belong together only if the control plane has no place for both.
-    host_count = len({host.name for host in (*live, *lost)}) + (old is None and new is None)
-    if host_count > vacancies > 0:
-        new = new or next(iter(live), None)
-        if not is_listed:
-            old = old or next(iter(lost), None)
+    assignment = _assign_by_name(live, lost, target.name)
+    if _is_own_host_given_up(assignment, vacancies, is_listed=is_listed, is_exchange=is_exchange):
+        assignment = _give_up_own_host(assignment)
+    assignment = _assign_other_names(assignment, vacancies, is_listed=is_listed)
+    old, new = assignment.old, assignment.new
     name = target.name if is_listed else (old or new or HostObjects(target.name)).name
     failed = [machine for machine in failed if not machine.node or machine.node == name]
-    if vacancies == 1 and old is not None:
-        live_names = {host.name for host in live}  # a Machine takes the Node of its name with it
-        failed += _list_lost_successors(old, [h for h in lost if h.name not in live_names], kept_machines)
+    if vacancies == 1:
+        failed += _list_lost_successors(assignment, kept_machines)
     return NodeInventory(
         plane,
         target,
@@ -145,20 +144,75 @@ def take_inventory(
         kept_nodes=kept_nodes,
         kept_machines=kept_machines,
         failed_machines=tuple(failed),
-        unrelated=tuple(host for host in (*live, *lost) if host not in (old, new)),
+        unrelated=tuple(host for host in assignment.hosts if host not in (old, new)),
         claimed=frozenset(claimed),
         machine_names=frozenset((*claimed, *(machine.name for machine in plane.machines))),
     )
 
 
-def _list_lost_successors(
-    old: HostObjects, lost: Sequence[HostObjects], kept_machines: Sequence[Machine]
-) -> list[Machine]:
+def _list_unused_objects(
+    plane: ControlPlane,
+    kept_nodes: frozenset[str],
+    kept_machines: Sequence[Machine],
+    claimed: Collection[str],
+) -> tuple[list[NodeFacts], list[Machine]]:
+    nodes = [node for node in plane.nodes if node.name not in kept_nodes and node.name not in claimed]
+    return nodes, [m for m in plane.machines if m not in kept_machines and m.name not in claimed]
+
+
+def _count_hosts(hosts: Sequence[HostObjects]) -> int:
+    return len({host.name for host in hosts})
+
+
+def _assign_by_name(live: Sequence[HostObjects], lost: Sequence[HostObjects], name: str) -> _Assignment:
+    old = next((host for host in lost if host.is_called(name)), None)
+    new = next((host for host in live if host.is_called(old.name if old else name)), None)
+    return _Assignment(live, lost, old, new)
+
+
+def _is_own_host_given_up(
+    assignment: _Assignment, vacancies: int, *, is_listed: bool, is_exchange: bool
+) -> bool:
+    """Return whether the live host with the target's name is to be deleted, and so is no successor."""
+    if assignment.new is None:
+        return False
+    if assignment.old is not None:
+        # The member works, so its Node is no successor, although its Machine has failed.
+        return is_exchange and is_listed and assignment.new.machine is None
+    return (is_exchange or len(assignment.live) > vacancies) and (is_listed or vacancies <= 0)
+
+
+def _give_up_own_host(assignment: _Assignment) -> _Assignment:
+    old, new = assignment.old, assignment.new
+    assert new is not None
+    given_up = new if old is None else HostObjects(old.name, new.node, old.machine)
+    live = [host for host in assignment.live if host is not new]
+    lost = [host for host in assignment.lost if host is not old]
+    return _Assignment(live, [*lost, given_up], given_up, None)
+
+
+def _assign_other_names(assignment: _Assignment, vacancies: int, *, is_listed: bool) -> _Assignment:
+    """Hosts with different names belong together only if the control plane has no place for both."""
+    old, new = assignment.old, assignment.new
+    host_count = _count_hosts(assignment.hosts) + (old is None and new is None)
+    if not host_count > vacancies > 0:
+        return assignment
+    if not is_listed:
+        old = old or next(iter(assignment.lost), None)
+    return replace(assignment, old=old, new=new or next(iter(assignment.live), None))
+
+
+def _list_lost_successors(assignment: _Assignment, kept_machines: Sequence[Machine]) -> list[Machine]:
     """Return the Machines of failed hosts that hold the only free place.
 
     They were made for it, or they are left over because the old Machine's successor has filled theirs.
     An older one counts only if neither its instance nor its Node exists.
     """
+    old = assignment.old
+    if old is None:
+        return []
+    live_names = {host.name for host in assignment.live}  # a Machine takes the Node of its name with it
+    lost = [host for host in assignment.lost if host.name not in live_names]
     machines = [host.machine for host in lost if host.machine and host is not old]
     if old.machine and old.machine.deleting:
         return machines
