@@ -1,6 +1,7 @@
 """Recognises a member that is away for routine work. That is a fault only when it is overdue.
 
-Such work explains why the run before it was stopped, but never a crash or the end of a later run.
+A rollout or a reboot explains why the etcd that was running at its start has stopped. It does not explain a
+crash, or the exit of an etcd that started later.
 """
 
 from __future__ import annotations
@@ -66,16 +67,17 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
         return None
     age = evidence.probe.started_at + (evidence.clock_offset or 0.0) - exited.finished
     is_latest = exited is evidence.container
+    manifest_age = math.inf if host.manifest_age is None else host.manifest_age
     # Only without data does the start script give up on a listed member.
     lacked_data = exited.startup is StartupPhase.FETCHING_MEMBERS and exited.exit_code == 1
     if lacked_data and host.is_manifest_edited is False and age < Cause.STARTING.info.wait_seconds:
         reason = EvidenceRow("Data", "back since its last start")
     elif is_latest and host.uptime is not None and host.uptime < min(age, BOOT_SECONDS):
         reason = EvidenceRow("Host", f"booted {format_duration(host.uptime)} ago")
-    elif is_latest and exited.was_killed and (host.manifest_age or BOOT_SECONDS) < 2 * SHUTDOWN_SECONDS:
-        if _has_failed_within(evidence, host.manifest_age or 0.0):
+    elif is_latest and exited.was_killed and manifest_age < 2 * SHUTDOWN_SECONDS:
+        if _has_failed_within(evidence, manifest_age):
             return None
-        reason = EvidenceRow("Manifest", f"replaced {format_duration(host.manifest_age)} ago")
+        reason = EvidenceRow("Manifest", f"replaced {format_duration(manifest_age)} ago")
     else:
         return None
     return Diagnosis(Cause.STARTING, f"etcd on {evidence.name} is about to be started", (reason,))

@@ -410,3 +410,9 @@ def test_missing_image_is_taken_from_the_pod_if_the_host_shows_no_container():
 def test_memory_is_ruled_out_only_if_the_kernel_log_reaches_back_to_the_kill(seconds, is_ruled_out):
     probe = make_probe(make_exited(137), evidence={"kernel_log_seconds": seconds})
     assert (ReversibleCause.MEMORY in diagnose_member(NODE3_DOWN, 0xA3, probe).ruled_out) == is_ruled_out
+
+
+@pytest.mark.parametrize(("age", "is_starting"), [(0.0, True), (5.0, True), (None, False)])
+def test_killed_etcd_is_about_to_start_if_its_manifest_has_just_been_replaced(age, is_starting):
+    probe = make_probe(make_exited(137), evidence={"manifest_age": age})
+    assert (diagnose_member(NODE3_DOWN, 0xA3, probe).cause is Cause.STARTING) == is_starting
