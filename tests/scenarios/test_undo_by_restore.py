@@ -117,6 +117,7 @@ def test_gate_states_the_loss_the_downtime_and_the_result_before_anything_is_sto
 def test_gate_says_first_that_the_old_cluster_had_no_quorum(simulate):
     gate = undo_until_etcd_runs(*simulate(restore_after(lose_quorum, until="etcd")))
     assert gate.prompt.partition("? ")[2].startswith("The old cluster was not known to have quorum")
+    assert "writes that were still in its WAL" in gate.prompt
     assert "quorum without masternode3, which must stay off" in dict(gate.facts)["Result"]
 
 

@@ -77,6 +77,8 @@ def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None =
             "The old cluster was not known to have quorum. "
             "If damaged data made it fail, it can fail again in the same way."
         )
+        if not source.is_backup:  # with quorum, etcd would have applied them before it stopped
+            warning += " Its database lacks any writes that were still in its WAL."
     if unread := join_with_and(decision.old_data.unread_hosts):
         warning = f"{warning} The old data on {unread} cannot be read, and may be newer.".strip()
     if backup := decision.old_data.later_backup:
