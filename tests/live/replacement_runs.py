@@ -220,7 +220,7 @@ def assert_member_replaced(monitor: LabMonitor, operations: Operations, old_memb
     """
     assert operations.list_guard_reminders() == ()
     after = monitor.wait_until(lambda observed: observed.health.level is HealthLevel.HEALTHY).health
-    assert after.quorum.voters == 3, after.summary
+    assert after.quorum.voters == monitor.voters, after.summary
     assert after.find_member(old_member_id) is None
 
 

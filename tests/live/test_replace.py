@@ -11,7 +11,7 @@ import pytest
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import StepState
+from etcdtui.procedures.states import Ending, StepState
 from tests.live.lab_client import MACHINES, LabClient
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
@@ -21,7 +21,9 @@ from tests.live.replacement_runs import (
     assert_member_replaced,
     assert_no_old_data_left_behind,
     assert_settled,
+    is_reported_down,
     plan_on_fresh_data,
+    plan_replacement,
     read_key_revisions,
     read_member_inode,
     replace_member,
@@ -124,3 +126,45 @@ def test_exchange_adds_a_fourth_voter_before_the_operator_removes_the_old_one(mo
     assert_member_replaced(monitor, operations, target)
     assert client.list_nodes() == ["masternode1", "masternode2", "masternode4"]
     assert len(client.get(MACHINES)["items"]) == 3 and before <= read_key_revisions(monitor)
+
+
+def test_node_whose_successor_already_votes_is_retired_and_nothing_is_created(monitor, tmp_path):
+    client, operations = LabClient(monitor.lab), Operations(monitor.cluster, tmp_path)
+    before, journal = read_key_revisions(monitor), Journal(tmp_path / "journal")
+    target = monitor.observe().member("masternode3").member.id
+    exchange = plan_on_fresh_data(monitor.cluster, operations, ReplaceRequest(target, exchange=True))
+    hooks = {("settle", StepState.DONE): lambda: left_run.engine.leave()}
+    left_run = AutoAnsweredRun(monitor, exchange, journal, hooks)
+    assert left_run.run().ending is Ending.STOPPED
+    operations.abandon(operations.get_interruption(exchange.id), "continued by hand")
+    assert [member["learner"] for member in client.read_status()["members"]] == [False] * 4
+
+    plan = plan_on_fresh_data(monitor.cluster, operations, ReplaceRequest(node="masternode3", retire=True))
+    AutoAnsweredRun(monitor, plan, journal).complete()
+    assert_settled(monitor)
+    assert_member_replaced(monitor, operations, target)
+    assert client.list_nodes() == ["masternode1", "masternode2", "masternode4"]
+    assert len(client.get(MACHINES)["items"]) == 3 and before <= read_key_revisions(monitor)
+
+
+def test_two_failed_members_of_five_are_replaced_in_one_run(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    with Lab(nodes=5, keys=300, pace=0.3) as lab, monitor_lab(lab, tmp_path, voters=5) as monitor:
+        client, operations = LabClient(lab), Operations(monitor.cluster, tmp_path)
+        before = read_key_revisions(monitor)
+        failed_ids = [monitor.observe().member(f"masternode{number}").member.id for number in (4, 5)]
+        lab.run_action("damage-data", "masternode4")
+        lab.run_action("destroy-node", "masternode5")
+        monitor.wait_until(
+            lambda observed: (
+                observed.health.leader is not None
+                and all(is_reported_down(monitor, member_id) for member_id in failed_ids)
+            )
+        )
+        plan = plan_replacement(monitor, operations, *failed_ids)
+        AutoAnsweredRun(monitor, plan, Journal(tmp_path / "journal")).complete()
+        assert_settled(monitor)
+        for member_id in failed_ids:
+            assert_member_replaced(monitor, operations, member_id)
+        assert client.list_nodes() == [f"masternode{number}" for number in (1, 2, 3, 4, 6)]
+        assert client.read_status()["guard"] == "on" and before <= read_key_revisions(monitor)

@@ -10,6 +10,7 @@ import pytest
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.restore.advice import advise_on_survey
@@ -138,13 +139,22 @@ def test_survivors_database_is_restored_after_a_kill_and_the_undo_saves_the_pres
         assert verify_snapshot(snapshot).is_good and b"/wanted/since" in snapshot.read_bytes()
 
 
-def test_quorum_restore_from_a_surviving_member_loses_no_keys(tmp_path: Path, monkeypatch) -> None:
+@pytest.mark.tier("ci")
+def test_quorum_restore_keeps_the_survivors_keys_and_its_undo_drops_later_ones(tmp_path, monkeypatch):
     monkeypatch.setenv("ETCD_SNAPSHOT_COUNT", "20")  # or the survivor would be restored as a snapshot
     with Lab(keys=300, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path) as monitor:
-        restore_from_survivor(monitor, tmp_path)
+        plan = restore_from_survivor(monitor, tmp_path)
+        restored_keys = read_wanted_keys(monitor)
+        run_lab_etcdctl(monitor, "put", "/wanted/since", "3")
+        undo = Operations(monitor.cluster, tmp_path).plan(UndoRequest(plan.id))
+        run = PhraseTypingRun(monitor, undo, Journal(tmp_path / "journal"))
+        finished = run.run()
+        assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
+        monitor.wait_until_healthy()
+        assert read_wanted_keys(monitor) == restored_keys
 
 
-def restore_from_survivor(monitor: LabMonitor, state: Path) -> None:
+def restore_from_survivor(monitor: LabMonitor, state: Path) -> Procedure:
     monitor.wait_until_healthy()
     run_lab_etcdctl(monitor, "put", "/wanted/on-all", "1")
     monitor.lab.run_action("freeze", "masternode1")
@@ -161,6 +171,7 @@ def restore_from_survivor(monitor: LabMonitor, state: Path) -> None:
     decision = plan.decision
     assert plan.kind == "quorum-restore"
     assert decision.recovery.host in ("masternode2", "masternode3") and decision.accept == ()
+    assert "the survivor's WAL" in decision.lost
     run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.message, run.failures, run.events[-3:])
@@ -170,3 +181,4 @@ def restore_from_survivor(monitor: LabMonitor, state: Path) -> None:
         lambda observed: observed.health.level is HealthLevel.HEALTHY and len(observed.health.members) == 3
     )
     assert read_wanted_keys(monitor) == before
+    return plan

@@ -69,33 +69,32 @@ def format_host_config(server: Sshd, *extra_lines: str) -> str:
 
 
 NO_GLOBAL_KNOWN_HOSTS = "GlobalKnownHostsFile none"
+KNOWN_HOSTS_CASES = [
+    ("[127.0.0.1]:{port}", "", True),
+    ("127.0.0.1", "", True),
+    ("[127.0.0.1]:1", "", False),
+    ("[127.0.0.*]:*", "", True),
+    ("*,![127.0.0.1]:{port}", "", True),  # then it is looked for without its port
+    ("!127.0.0.1,127.0.0.*", "", False),
+    ("m1", "", False),
+    ("m1,[127.0.0.1]:{port}", "", True),
+    ("cluster", "cluster", True),
+    ("cluster", "Cluster", True),
+    ("[cluster]:{port}", "cluster", False),
+    ("[127.0.0.1]:{port}", "cluster", False),
+]
 
 
 @pytest.mark.parametrize(
-    ("names", "alias", "accepted"),
-    [
-        ("[127.0.0.1]:{port}", "", True),
-        ("127.0.0.1", "", True),
-        ("[127.0.0.1]:1", "", False),
-        ("[127.0.0.*]:*", "", True),
-        ("*,![127.0.0.1]:{port}", "", True),  # then it is looked for without its port
-        ("!127.0.0.1,127.0.0.*", "", False),
-        ("m1", "", False),
-        ("m1,[127.0.0.1]:{port}", "", True),
-        ("cluster", "cluster", True),
-        ("cluster", "Cluster", True),
-        ("[cluster]:{port}", "cluster", False),
-        ("[127.0.0.1]:{port}", "cluster", False),
-    ],
+    ("names", "alias", "accepted", "hashed"),
+    [(*case, False) for case in KNOWN_HOSTS_CASES]
+    + [(*case, True) for case in KNOWN_HOSTS_CASES if "*" not in case[0]],  # patterns cannot be hashed
 )
-@pytest.mark.parametrize("hashed", [False, True])
 def test_known_hosts_names_and_aliases_match_as_in_openssh(server, tmp_path, names, alias, accepted, hashed):
     key = (server.directory / "host.pub").read_text()
     known = tmp_path / "known"
     known.write_text(f"{names.format(port=server.port)} {key}")
     if hashed:
-        if "*" in names:
-            pytest.skip("patterns are not hashed")
         subprocess.run(["ssh-keygen", "-q", "-H", "-f", str(known)], check=True, capture_output=True)
     lines = [f"HostKeyAlias {alias}"] if alias else []
     lines += [NO_GLOBAL_KNOWN_HOSTS, f"UserKnownHostsFile {known}", f"IdentityFile {server.user_key}"]

@@ -10,7 +10,7 @@ from dataclasses import replace
 from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
 from tests.live.lab_monitor import LabMonitor
-from tests.rig import etcd_operator, openshift
+from tests.rig import etcd_operator, nodes, openshift
 from tests.rig.control_plane import Kubectl, run_command
 from tests.rig.layout import ETCD, NODES, PLAN, UP
 from tests.support.waiting import poll_until
@@ -91,6 +91,13 @@ def list_debug_pods():
 
 def wait_until(is_true):
     return poll_until(is_true, timeout=PROCEDURE_TIMEOUT / 3, interval=1)
+
+
+def boot_nodes():
+    """Power all nodes on after a power cut, and wait until their kubelets have started etcd's pods."""
+    for node in NODES:
+        nodes.power_on(node)
+    wait_until(lambda: all(run_as_root(node, "crictl ps -q --name etcd-rev", check=False) for node in NODES))
 
 
 def is_healthy():

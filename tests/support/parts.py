@@ -38,7 +38,7 @@ PARTS = (
     Part("advice", ("simulation/advice/", "simulation/agreement/", "simulation/unread/")),
     Part("searches", ("simulation/",)),
     Part("lab-restore", _in_live("restore", "power_cut", "own_names", "drills")),
-    Part("lab-repair", _in_live("repair", "replace", "retire", "maintenance", "topologies", "manual")),
+    Part("lab-repair", _in_live("repair", "replace", "maintenance", "topologies", "manual")),
     Part("lab-releases", _in_live("released")),
     Part("lab-other", ("live/",)),
     Part("rig-restore", ("rig/test_whole_restore.py", "rig/test_worst_day.py")),
