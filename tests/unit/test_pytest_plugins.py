@@ -2,13 +2,17 @@
 
 import json
 import re
+import sys
 from pathlib import Path
 
 import pytest
 
+from tests.support.parts import PARTS
 from tests.support.quick_selection import KEPT, LEFT_TO_CI
 
-PLUGINS = [f"-ptests.support.{name}" for name in ("tiers", "logged_exceptions", "lab_settings", "second_run")]
+PLUGINS = [
+    f"-ptests.support.{name}" for name in ("tiers", "parts", "logged_exceptions", "lab_settings", "results")
+]
 
 
 @pytest.fixture
@@ -132,7 +136,7 @@ def test_live(): pass
 def test_real_variant(): pass
 
 @pytest.mark.tier("ci")
-def test_long(): pass
+def test_in_ci(): pass
 
 @pytest.mark.skipif(not EQUIPPED, reason="no sshd")
 def test_skipped_at_first(): pass
@@ -145,15 +149,18 @@ if EQUIPPED:
 @pytest.mark.tier("ci")
 def test_second_run_omits_tests_that_passed_except_live_and_property_tests(pytester, run_pytest, monkeypatch):
     pytester.makepyfile(test_it=TWO_MACHINES)
-    run_pytest("-pxdist.plugin", "-n1", "--tier=quick", "--record-passed=build/passed.json")
+    run_pytest("-pxdist.plugin", "-n1", "--tier=quick", "--record-results=build/passed.json")
     recorded = json.loads((pytester.path / "build/passed.json").read_text())
-    assert recorded == ["test_it.py::test_live", "test_it.py::test_property", "test_it.py::test_quick"]
+    assert recorded == {
+        "passed": ["test_it.py::test_live", "test_it.py::test_property", "test_it.py::test_quick"],
+        "skipped": ["test_it.py::test_skipped_at_first"],
+    }
     monkeypatch.setenv("EQUIPPED", "1")
     passed, _ = run_pytest("--tier=ci", "--omit-passed=build/passed.json")
     assert passed == {
         "test_live",
         "test_property",
-        "test_long",
+        "test_in_ci",
         "test_skipped_at_first",
         "test_not_collected_at_first",
     }
@@ -188,6 +195,73 @@ def test_tests_outside_the_quick_selection_run_in_ci_or_when_their_path_is_named
         return run_pytest("-ptests.support.quick_selection", *options)[0]
 
     kept, left = {"test_member_is_repaired_in_place"}, {"test_variant", "test_other"}
-    assert list_passed("--tier=quick", "--record-passed=passed.json") == kept
+    assert list_passed("--tier=quick", "--record-results=passed.json") == kept
     assert list_passed("--tier=ci", "--omit-passed=passed.json") == left
     assert list_passed("--tier=quick", "tests/scenarios") == kept | left
+
+
+TESTS_OF_EVERY_TIER = """
+import pytest
+from hypothesis import given, settings, strategies
+
+def test_quick(): pass
+
+@pytest.mark.tier("ci")
+def test_in_ci(): pass
+
+@given(strategies.none())
+def test_property(value): assert settings().max_examples == 500
+
+@pytest.mark.tier("all")
+def test_variant(): pass
+
+@pytest.mark.tier("all")
+@pytest.mark.skipif(True, reason="no sshd")
+def test_marked_to_be_skipped(): pass
+
+@pytest.mark.tier("all")
+def test_skipped_halfway(): pytest.skip("no nginx")
+"""
+
+
+@pytest.mark.tier("ci")
+def test_part_repeats_no_test_of_ci_and_fails_those_that_are_skipped(pytester, run_pytest):
+    other_part = "import pytest\n@pytest.mark.tier('all')\ndef test_other(): pass"
+    files = {"tests/unit/test_it": TESTS_OF_EVERY_TIER, "tests/simulation/test_other": other_part}
+    pytester.makepyfile(**files)
+    passed, failed = run_pytest("--part=scenarios")
+    assert passed == {"test_property", "test_variant"}
+    assert failed == {"test_marked_to_be_skipped", "test_skipped_halfway"}
+
+
+@pytest.mark.tier("ci")
+def test_part_fails_if_a_whole_file_is_skipped(pytester, run_pytest):
+    pytester.makepyfile(**{"tests/unit/test_it": "import pytest\npytest.importorskip('missing_library')"})
+    result = pytester.runpytest_subprocess(*PLUGINS, "--part=scenarios")
+    assert result.ret == pytest.ExitCode.INTERRUPTED and "missing_library" in result.stdout.str()
+
+
+@pytest.mark.tier("ci")
+def test_selection_check_names_each_test_that_nothing_runs(pytester, run_pytest):
+    variant = "import pytest\n@pytest.mark.tier('all')\ndef test_variant(): pass"
+    files = {"tests/unit/test_it": f"{variant}\ndef test_ran(): pass\ndef test_missed(): pass"}
+    pytester.makepyfile(**files, **{"tests/elsewhere/test_new": variant})
+    pytester.makeini(f"[pytest]\naddopts = --import-mode=importlib {' '.join(PLUGINS[:2])}")
+    results = pytester.makefile(
+        ".json", json.dumps({"passed": ["tests/unit/test_it.py::test_ran"], "skipped": []})
+    )
+    result = pytester.run(sys.executable, "-m", "tests.tools.check_selection", results)
+    missing = re.findall(r"Neither CI nor a part runs this test: (\S+)", result.stderr.str())
+    assert missing == ["tests/elsewhere/test_new.py::test_variant", "tests/unit/test_it.py::test_missed"]
+    assert result.ret == 1
+
+
+def test_notes_list_every_part_and_the_workflow_schedules_the_hosted_ones():
+    root = Path(__file__).parents[2]
+    notes = (root / "CONTRIBUTING.md").read_text(encoding="utf-8")
+    is_hosted_by_part = dict(re.findall(r"^\| `([\w-]+)` \|.*\| (yes|no) \|$", notes, re.MULTILINE))
+    assert is_hosted_by_part.keys() == {part.name for part in PARTS}
+    scheduled = re.search(r"part: \[(.*)\]", (root / ".github/workflows/parts.yml").read_text())[1].split(
+        ", "
+    )
+    assert scheduled == [name for name, is_hosted in is_hosted_by_part.items() if is_hosted == "yes"]
