@@ -10,8 +10,10 @@ from etcdtui.model.cluster.operators.open_items import list_open_items
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
+from etcdtui.procedures.replace.steps.operator_steps import GUARD_OFF_KEY
 from etcdtui.procedures.states import Ending, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.faults import inject
 from tests.sim.files import DATA
 from tests.sim.sweeps import MORE_SEEDS
 from tests.sim.user import User
@@ -75,6 +77,26 @@ def test_script_does_not_run_without_the_data_or_beside_a_host_that_is_back(simu
     finished = etcdtui.resume(etcdtui.prepared)
     assert (finished.ending, finished.code) == (Ending.STOPPED, code) and reason in finished.message
     assert not cluster.list_changes("quorum-restore.sh")
+
+
+@CI
+def test_resumed_restore_keeps_the_quorum_guard_on_until_a_stopped_member_is_back(simulate):
+    cluster, etcdtui = simulate(release="4.19")
+    inject(cluster, "db", NODE_2, NODE_3)
+    plan = etcdtui.plan_quorum_restore()
+    keys = [step.key for step in plan.steps]
+    etcdtui.run(plan, leave_after(keys[keys.index(GUARD_OFF_KEY) - 1]))
+    cluster.set_quorum_guard(off=True)  # the owner lets the members join by hand
+    cluster.advance_until(lambda: cluster.voting_hosts == ALL_NODES and cluster.stays_stable())
+    cluster.set_quorum_guard(off=False)
+    cluster.hosts[NODE_3].etcd.stall = "frozen"
+    etcdtui.wait(60)
+    assert etcdtui.resume(plan).ending is Ending.FAILED
+    assert etcdtui.user.questions[-1].step == GUARD_OFF_KEY and not cluster.is_guard_off
+    cluster.hosts[NODE_3].etcd.stall = ""
+    etcdtui.wait(120)
+    assert etcdtui.resume(plan).ending is Ending.DONE
+    assert cluster.voting_hosts == ALL_NODES and not cluster.is_guard_off
 
 
 @parametrize_by_tier("has_script_run", [False, True], quick=[1])

@@ -238,8 +238,9 @@ def _require_safe_rollout(context: StepContext) -> None:
     view = context.view()
     if obstacle := find_blocker(list_obstacles(view, Action.RESTART_RESTORED, WHOLE_CLUSTER)):
         raise NotAllowed(
-            f"Redeploying etcd now could cost quorum. {assess_cluster(view).health.summary}",
-            "Repair the failed member and try again, or abandon this run and take the cluster's next step.",
+            f"A rollout of etcd could cost quorum now. {assess_cluster(view).health.summary}",
+            "Try again when all members vote. If one stays down, repair it, or abandon this run and take the "
+            "cluster's next step.",
             code=obstacle.code,
         )
 
