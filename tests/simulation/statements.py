@@ -17,7 +17,9 @@ _COUNT = re.compile(r"(at least )?(\d[\d,]*) revisions?\b")
 _SINCE = re.compile(r"everything written since (?:the restore at )?(\d{4}-\d\d-\d\d \d\d:\d\d(?::\d\d)?)")
 _LAST_WRITES = re.compile(r"last writes, up to revision (\d[\d,]*\d), are lost")
 _LATER_BACKUP = re.compile(r"the later writes that the backup ")
-_NOT_COUNTED = re.compile(r"cannot be counted|the last writes, which were only in the WAL")
+_NOT_COUNTED = re.compile(
+    r"cannot be counted|the last writes, which were only in the WAL|writes that were still in its WAL"
+)
 _UNREAD = re.compile(
     r"(?:what only|newer writes that) [^;]*? may have"
     r"|(?:data|database|writes) (?:on|of) (?:[^.;:]|[.:]\S)*(?:cannot be read|unreadable|may be)"

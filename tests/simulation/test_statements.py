@@ -23,6 +23,7 @@ NOON = datetime(2026, 9, 21, 12).timestamp()
         ("Lost: everything written since the restore at 2026-09-21 12:00.", Loss(None, False, NOON)),
         ("Lost: what only masternode2 may have.", None),
         ("Lost: newer writes that masternode2 may have.", None),
+        ("Its database lacks any writes that were still in its WAL.", None),
         ("Quorum lost: etcd is rejecting writes.", None),
     ],
 )
