@@ -19,8 +19,7 @@ from tests.support.procedures.bare_metal import (
 )
 from tests.support.procedures.replacements import list_keys
 
-pytestmark = pytest.mark.tier("ci")
-ALL = pytest.mark.tier("all")
+pytestmark = pytest.mark.tier("all")
 
 
 def list_messages(etcdtui, plan):
@@ -44,7 +43,6 @@ def test_question_about_power_names_the_server_in_every_way_and_those_that_stay_
     assert NODE_3 in dict(plan.summary)["Host"]
 
 
-@ALL
 def test_manual_power_off_names_the_address_and_the_hosts_that_stay_on(simulate):
     cluster, etcdtui = start(simulate, "none", None)
     explanation = etcdtui.plan(ReplaceRequest(0xA3, exchange=True)).get_step("power off").explanation
@@ -67,7 +65,6 @@ def test_server_that_a_worker_has_taken_is_named_and_not_to_be_switched_off(simu
     assert all(name in dict(plan.summary)["Host"] for name in (OLD_HOST, "prod-worker-0"))
 
 
-@ALL
 def test_released_server_that_is_installed_again_is_not_to_be_switched_off(simulate):
     cluster, etcdtui = start(simulate)
     release_old_host(cluster)
@@ -98,7 +95,6 @@ def test_shared_host_is_a_finding_and_no_step_deletes_one_of_its_machines(simula
     assert {step.problem for step in assessment.next_steps} == {"host-shared", "backup-missing"}
 
 
-@ALL
 def test_run_beside_a_shared_host_repeats_the_warning_and_waits_only_for_its_own_machine(simulate):
     cluster, etcdtui = start(simulate)
     share_sibling_host(cluster, etcdtui)
@@ -108,7 +104,6 @@ def test_run_beside_a_shared_host_repeats_the_warning_and_waits_only_for_its_own
     assert any("prod-master-7" in step for step in finished.next_steps)
 
 
-@ALL
 def test_new_node_that_starts_normally_is_not_to_be_deleted(simulate):
     cluster, etcdtui = start(simulate)
     plan = plan_replacement(etcdtui)
@@ -117,7 +112,7 @@ def test_new_node_that_starts_normally_is_not_to_be_deleted(simulate):
     assert "is not Ready yet" in messages and "oc delete node" not in messages
 
 
-@pytest.mark.parametrize("is_bmc_dead", [False, pytest.param(True, marks=ALL)])
+@pytest.mark.parametrize("is_bmc_dead", [False, True])
 def test_exchange_asks_about_power_only_if_the_bmc_fails(simulate, is_bmc_dead):
     cluster, etcdtui = start(simulate, prepare=None)
     server = describe_server(cluster.metal.add_server("new", NODE_4))

@@ -17,8 +17,7 @@ from tests.simulation.advice.manual_steps import take_manual_step
 from tests.support.procedures import bare_metal
 from tests.support.procedures.bare_metal import OLD_HOST, assert_restored, make_user, plan_replacement, start
 
-pytestmark = pytest.mark.tier("ci")
-ALL = pytest.mark.tier("all")
+pytestmark = pytest.mark.tier("all")
 PROVISIONING_ADDRESS = "192.0.2.200"
 
 
@@ -28,7 +27,7 @@ def start_with_wrong_inspection(simulate, release):
     return cluster, etcdtui
 
 
-@pytest.mark.parametrize("release", ["4.22", *(pytest.param(r, marks=ALL) for r in ("4.10", "4.19"))])
+@pytest.mark.parametrize("release", ["4.10", "4.19", "4.22"])
 def test_node_whose_address_the_inspection_missed_is_linked(simulate, release):
     cluster, etcdtui = start_with_wrong_inspection(simulate, release)
     etcdtui.complete(plan_replacement(etcdtui), make_user(cluster))
@@ -41,7 +40,6 @@ def fetch_without_hardware_data(api, collection, *names):
     return fetch_object(api, collection, *names)
 
 
-@ALL
 def test_link_without_permission_names_both_addresses_and_can_be_resumed(simulate, monkeypatch):
     cluster, etcdtui = start_with_wrong_inspection(simulate, "4.22")
     plan = plan_replacement(etcdtui)
@@ -67,7 +65,6 @@ def test_namesake_of_a_node_that_was_deleted_while_ready_is_linked(simulate):
     assert_restored(cluster)
 
 
-@ALL
 def test_run_that_was_planned_without_the_node_reference_sets_it_when_resumed(simulate):
     cluster, etcdtui = start(simulate, "agent", delete_ready_node)
     plan = plan_replacement(etcdtui, None)
