@@ -31,7 +31,7 @@ def _in_live(*names: str) -> tuple[str, ...]:
     return tuple(f"live/test_{name}" for name in names)
 
 
-# A test belongs to the first part that matches. `.ci/part` chooses how to run a part by its name.
+# A test belongs to the first part that matches. `.ci/parts` chooses how to run a part by its name.
 PARTS = (
     Part("slowness", ("live/", "rig/"), marker="slowness"),
     Part("scenarios", ("scenarios/", "ui/", "unit/")),
