@@ -1,4 +1,4 @@
-# The parts of `.ci/run --all` that need no rig. This workflow has not been run yet.
+# The parts of `.ci/run --all` that need none of the rig's nodes. This workflow has not been run yet.
 name: parts
 
 on:
@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [scenarios, advice, searches, lab-restore, lab-repair, lab-releases, lab-other]
+        part: [scenarios, advice, searches, lab-restore, lab-repair, lab-releases, lab-other, rig-api]
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates bzip2
       - uses: actions/checkout@v4

@@ -31,8 +31,14 @@ def _in_live(*names: str) -> tuple[str, ...]:
     return tuple(f"live/test_{name}" for name in names)
 
 
+# These need only an API server. `tests/rig/run api` reads this list.
+API_TESTS = (
+    *("rig/test_api_cache.py", "rig/test_api_server.py", "rig/test_host_api.py", "rig/test_objects.py"),
+    "rig/recovery",
+)
 # A test belongs to the first part that matches. `.ci/parts` chooses how to run a part by its name.
 PARTS = (
+    Part("rig-api", API_TESTS),
     Part("slowness", ("live/", "rig/"), marker="slowness"),
     Part("scenarios", ("scenarios/", "ui/", "unit/")),
     Part("advice", ("simulation/advice/", "simulation/agreement/", "simulation/unread/")),
