@@ -15,8 +15,9 @@ from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, Diagnosis, RecommendedAction, Trait, has_trait, list_causes
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait, list_causes
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
+from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
 
@@ -122,7 +123,7 @@ def _is_responding(row: MemberHealth, survivor: Survivor | None) -> bool:
     return row.is_running or (was_running and row.state is not MemberState.DOWN)
 
 
-def _assess_cause(diagnosis: Diagnosis | None) -> Prospect | None:
+def _assess_cause(diagnosis: DiagnosisReport | None) -> Prospect | None:
     """Return the prospect that follows from the cause alone, if any does."""
     if diagnosis is None:
         return None
@@ -132,7 +133,7 @@ def _assess_cause(diagnosis: Diagnosis | None) -> Prospect | None:
     return prospect
 
 
-def _can_never_start(view: ClusterView, row: MemberHealth, diagnosis: Diagnosis | None) -> bool:
+def _can_never_start(view: ClusterView, row: MemberHealth, diagnosis: DiagnosisReport | None) -> bool:
     """Return whether the member stays down, whatever the state of its data."""
     if diagnosis is not None and diagnosis.advice is RecommendedAction.REMOVE:
         return True
@@ -153,7 +154,7 @@ def _is_host_reachable(row: MemberHealth) -> bool:
 
 
 def _assess_intact_data(
-    row: MemberHealth, diagnosis: Diagnosis | None, probe: MemberProbeResult | None
+    row: MemberHealth, diagnosis: DiagnosisReport | None, probe: MemberProbeResult | None
 ) -> Prospect:
     if silent := _assess_silent_process(row, diagnosis, probe):
         return silent
@@ -162,7 +163,7 @@ def _assess_intact_data(
     return Prospect.STOPPED
 
 
-def _assess_unusable_data(survivor: Survivor | None, diagnosis: Diagnosis | None) -> Prospect:
+def _assess_unusable_data(survivor: Survivor | None, diagnosis: DiagnosisReport | None) -> Prospect:
     """The data may only seem to be missing or foreign, because its disk is not mounted."""
     if diagnosis is not None and (diagnosis.may_need_replacement or diagnosis.cause is Cause.NOT_MOUNTED):
         return Prospect.DATA_UNCERTAIN
@@ -181,7 +182,7 @@ def _is_etcd_seen_running(probe: MemberProbeResult) -> bool:
 
 
 def _assess_silent_process(
-    row: MemberHealth, diagnosis: Diagnosis | None, probe: MemberProbeResult | None
+    row: MemberHealth, diagnosis: DiagnosisReport | None, probe: MemberProbeResult | None
 ) -> Prospect | None:
     """Return the prospect of an etcd that runs but does not respond, or None for any other."""
     if row.state is not MemberState.UNRESPONSIVE or diagnosis is None or probe is None:
