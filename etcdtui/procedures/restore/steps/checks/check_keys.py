@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 
+from etcdtui.errors import Cancelled, Unreachable
 from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
 from etcdtui.etcd.snapshot.position import read_newest_keys
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
+from etcdtui.procedures.engine.retry import RETRY_INTERVAL
 from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
@@ -20,6 +22,7 @@ from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, sanitize
 
 SAMPLE_KEY_COUNT = 8  # each costs one etcdctl call
+RESTART_TIMEOUT = 120.0  # seconds; a rollout keeps a member away for about a minute
 
 
 def make_compare_keys_step(decision: RestoreDecision) -> Step:
@@ -70,6 +73,31 @@ def _compare_sample_keys(context: StepContext, report: Reporter, decision: Resto
         sample_entries = pick_sample_entries(read_newest_keys(pages, SAMPLE_KEY_COUNT))
     if not sample_entries:
         return CheckResult(True, "The backup has no key that can be looked up.")
+    # The operator may replace the restore pod at any time, and with it the container that runs etcdctl.
+    deadline, has_failed = context.now() + RESTART_TIMEOUT, False
+    while True:
+        try:
+            return _look_up_keys(context, report, decision, sample_entries, is_spread=is_spread)
+        except (EtcdctlFailed, Unreachable) as error:
+            if context.now() >= deadline:
+                return CheckResult(False, error.message)
+            if not has_failed:
+                report.log(f"{error.message} Waiting for etcd, whose pod may be restarting.")
+            has_failed = True
+        if report.cancelled.wait(RETRY_INTERVAL):
+            raise Cancelled("Stopped while waiting for etcd.")
+
+
+def _look_up_keys(
+    context: StepContext,
+    report: Reporter,
+    decision: RestoreDecision,
+    sample_entries: Sequence[LiveKey],
+    *,
+    is_spread: bool,
+) -> CheckResult:
+    """Raises EtcdctlFailed and Unreachable."""
+    backup, host = get_backup(decision, context), decision.recovery.host
     access = find_recovery_etcd_access(decision, context)
     key_count = count_restored_keys(decision, context, access)
     if key_count is None:
@@ -81,12 +109,9 @@ def _compare_sample_keys(context: StepContext, report: Reporter, decision: Resto
     for entry in sample_entries:
         name = sanitize(entry.text, 200)
         args = ("get", entry.text, "--keys-only", "--consistency=s", f"--rev={key_count.revision}")
-        try:
-            response = etcdctl.request_json(
-                f"look up {name}", *args, url=decision.recovery.client_url, command_timeout="15s"
-            )
-        except EtcdctlFailed as error:
-            return CheckResult(False, error.message)
+        response = etcdctl.request_json(
+            f"look up {name}", *args, url=decision.recovery.client_url, command_timeout="15s"
+        )
         difference = _describe_key_mismatch(entry, _parse_mod_revision(response), host)
         if difference and key_count.is_conclusive:
             return CheckResult(False, difference)

@@ -113,6 +113,24 @@ def test_key_comparison_fails_for_a_missing_or_changed_key(
     assert not result.allowed and "not the backup's data" in result.reason
 
 
+@pytest.mark.parametrize(("timeout", "is_allowed"), [(120.0, True), (0.0, False)])
+def test_key_comparison_finds_the_new_container_of_a_replaced_pod_unless_the_time_is_up(
+    restored_member, monkeypatch, timeout, is_allowed
+):
+    decision, runner, context = restored_member
+    register_key_responses(runner, decision)
+    runner.on("get", "--keys-only", "old", status=1, err="container old is not created or running")
+    containers = iter(("old", "new"))
+    monkeypatch.setattr(
+        check_keys, "find_recovery_etcd_access", lambda *_: ClientAccess(container=next(containers))
+    )
+    monkeypatch.setattr(check_keys, "RETRY_INTERVAL", 0.0)
+    monkeypatch.setattr(check_keys, "RESTART_TIMEOUT", timeout)
+    result, _ = run_local_work(check_keys.make_compare_keys_step(decision), context)
+    assert result.allowed == is_allowed
+    assert ("match the backup" if is_allowed else "is not created or running") in result.reason
+
+
 def test_keys_are_looked_up_at_the_bumped_revision(
     restored_member: tuple[RestoreDecision, FakeRunner, FakeContext],
 ) -> None:
