@@ -4,11 +4,13 @@ The user has only SSH, and a backup that was made by hand.
 """
 
 import http.client
+import json
 from functools import partial
 
 import pytest
 
 from etcdtui.config.clusters import ConfiguredHost
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -64,6 +66,11 @@ def read_revision():
     return max(status["header"]["revision"] for status in read_statuses())
 
 
+def read_finding_codes():
+    """The command must exit with 0, as it does while all members are healthy."""
+    return {finding["code"] for finding in json.loads(run_etcdtui("ssh", "status", "--json"))["findings"]}
+
+
 def complete(monitor, plan, journal):
     revision = read_revision()
     run = AutoAnsweredRun(monitor, plan, journal, intervals=Intervals())
@@ -91,8 +98,9 @@ def test_caches_and_an_informer_follow_each_restore(tmp_path):
 
         complete(monitor, operations.plan(UndoRequest(restore.id)), journal)
         wait_until_all_clients_see(informer, {"a", "b"})
-        assert "HEALTHY" in run_etcdtui("ssh", "status")
+        assert FindingCode.BACKUP_OLD in read_finding_codes(), "the only backup is from before the restores"
         run_etcdtui("ssh", "backup")
+        assert FindingCode.BACKUP_OLD not in read_finding_codes()
 
         # The first backup is now two raised revisions behind.
         request = RestoreRequest(operations.survey_for_restore(), restore.decision.backup.stamp)
