@@ -4,8 +4,10 @@ import json
 import shutil
 
 import pytest
+import yaml
 
 from etcdtui.config import clusters
+from etcdtui.lab import paths
 from etcdtui.procedures.restore.plan import RestoreRequest
 from tests.live.seaweedfs import needs_seaweedfs, run_seaweedfs
 from tests.rig import nodes
@@ -18,11 +20,11 @@ from tests.support.waiting import poll_until
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig"), needs_seaweedfs]
 
-# All that the user knows: the SSH key, the address of one node, and the store's settings.
+# All that the user knows: the SSH key, the addresses of the nodes, and the store's settings.
 CONFIG = """
 [clusters.prod]
 ssh = {{user = "core", identity = "{key}", known_hosts = "{known_hosts}"}}
-hosts = [{{name = "{node.name}", address = "{node.address}"}}]
+hosts = [{hosts}]
 stores = [{{kind = "s3", name = "s3", bucket = "etcd", endpoint = "{endpoint}", plain = true}}]
 """
 
@@ -52,8 +54,9 @@ def move_to_workstation(home, monkeypatch, endpoint, known_hosts):
         monkeypatch.setenv(name, str(home))
     monkeypatch.delenv("KUBECONFIG", raising=False)
     path = home / "clusters.toml"
+    hosts = ", ".join(f'{{name = "{node.name}", address = "{node.address}"}}' for node in NODES)
     path.write_text(
-        CONFIG.format(key=PLAN.operator_key, known_hosts=known_hosts, node=NODES[0], endpoint=endpoint)
+        CONFIG.format(key=PLAN.operator_key, known_hosts=known_hosts, hosts=hosts, endpoint=endpoint)
     )
     return path
 
@@ -65,6 +68,9 @@ def lose_all_data():
     for node in NODES:
         shutil.rmtree(node.local_path("/var/lib/etcd/member"))
         node.local_path("/var/lib/etcd/revision.json").unlink(missing_ok=True)
+        # The rig's first pod founds a cluster if it finds no data, which OpenShift's never does.
+        manifest = yaml.safe_load(node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").read_text())
+        nodes.write_etcd_pod(node, int(manifest["metadata"]["labels"]["revision"]), founding=False)
     boot_nodes()
 
 
