@@ -54,7 +54,7 @@ def test_quorum_restore_asks_again_if_a_database_has_become_unreadable(simulate,
     assert get_last_gate(user, "restore").phrase == f"go on without {NODE_2}"
     assert (
         f"Lost: newer writes that {NODE_2} may have "
-        f"(planned: newer writes that {NODE_3} may have)" in user.messages["etcd"]
+        f"(planned: newer writes that {NODE_3} may have, and any writes still in" in user.messages["etcd"]
     )
 
 
