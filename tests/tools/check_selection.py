@@ -14,6 +14,7 @@ class SelectionCheck:
     def __init__(self, paths):
         self._paths, self.has_passed = paths, False
 
+    @pytest.hookimpl(tryfirst=True)
     def pytest_collection_finish(self, session):
         # pytest has to import its plugins first, to rewrite their assertions.
         from tests.support.parts import find_part
