@@ -69,7 +69,7 @@ PARTS = (
     "growth",
     "logs",
     "must-gather",
-    "outage",
+    *outage.PARTS,
     *demo.PARTS,
 )
 
@@ -141,8 +141,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from explorer.run_benchmark(directory, quick)
         if "extract" in parts:
             yield from extract.run_benchmark(options.keep or directory / "snapshots", quick)
-        if "outage" in parts:
-            yield from outage.run_benchmark(directory, quick)
+        if set(parts) & set(outage.PARTS):
+            yield from outage.run_benchmark(parts, directory, quick)
         if set(parts) & set(demo.PARTS):
             yield from demo.run_benchmark(parts, directory, quick)
         if "growth" in parts:

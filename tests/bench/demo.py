@@ -1,4 +1,4 @@
-"""The demo beside that of 0.5.0: its first verdict, and the steps of two drills."""
+"""The demo beside that of a release: its first verdict, and the steps of three drills."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from pathlib import Path
 
 from tests.bench.baseline import REPOSITORY
 from tests.bench.launch import make_environment
-from tests.bench.outage import RELEASE
 from tests.bench.report import Result, median
 from tests.bench.startup import HEALTHY_VERDICT
 from tests.bench.terminal import EXPECT_TIMEOUT, TerminalProgram
 from tests.support.releases import extract_release
 
-START_PART = "demo-start"
+RELEASE, POWER_CUT_RELEASE = "0.5.0", "0.7.0"
+START_PART, POWER_CUT_PART = "demo-start", "demo-power-cut"
 DRILL_BY_PART = {"demo-replace": "crash-loop", "demo-quorum": "quorum-lost"}
-PARTS = (START_PART, *DRILL_BY_PART)
+PARTS = (START_PART, *DRILL_BY_PART, POWER_CUT_PART)
 MAX_RATIO = 0.5
 DRILL_TIMEOUT = 900.0
-PLAYER = Path(__file__).with_name("drill_player.py")
+POWER_CUT_GOALS = (("answer", "from R to its answer", 1 / 4), ("checks", "checks before the script", 1 / 8))
 
 
 def run_benchmark(parts: Collection[str], directory: Path, quick: bool) -> Iterator[Result]:
@@ -38,6 +38,21 @@ def run_benchmark(parts: Collection[str], directory: Path, quick: bool) -> Itera
         if part in parts:
             runs = {name: _time_drill(drill, source, directory) for name, source in sources.items()}
             yield _compare(f"steps of the drill {drill}", runs)
+    if POWER_CUT_PART in parts:
+        yield from _measure_power_cut(directory, 1 if quick else 3)
+
+
+def _measure_power_cut(directory: Path, round_count: int) -> Iterator[Result]:
+    sources = {"current": REPOSITORY, POWER_CUT_RELEASE: extract_release(POWER_CUT_RELEASE, directory)}
+    rounds = [
+        {name: _play(source, directory, "power_cut_player.py") for name, source in sources.items()}
+        for _ in range(round_count)
+    ]
+    for key, title, max_ratio in POWER_CUT_GOALS:
+        seconds = {name: [results[name][key] for results in rounds] for name in sources}
+        raw = [f"{name}: {', '.join(f'{value:.1f}' for value in seconds[name])} s" for name in sources]
+        ratio = median(seconds["current"]) / median(seconds[POWER_CUT_RELEASE])
+        yield Result.from_ratio(f"power-cut, {title}", ratio, POWER_CUT_RELEASE, max_ratio, raw)
 
 
 def _compare(title: str, seconds_by_version: dict[str, dict[str, float]]) -> Result:
@@ -65,9 +80,14 @@ def _time_verdict(source: Path, directory: Path) -> float:
 
 def _time_drill(drill: str, source: Path, directory: Path) -> dict[str, float]:
     """Return the seconds of each procedure."""
-    result_file = directory / "steps.json"
-    with _start_python(source, directory, str(PLAYER), drill, str(result_file)) as program:
+    runs = _play(source, directory, "drill_player.py", drill)
+    return {name: sum(steps.values()) for name, steps in runs.items()}
+
+
+def _play(source: Path, directory: Path, player: str, *args: str) -> dict:
+    result_file, script = directory / "result.json", Path(__file__).with_name(player)
+    with _start_python(source, directory, str(script), *args, str(result_file)) as program:
         program.send("\nend\n")
         program.wait_for_exit(DRILL_TIMEOUT)
         assert program.process.returncode == 0, program.text()[-3000:]
-    return {name: sum(steps.values()) for name, steps in json.loads(result_file.read_text()).items()}
+    return json.loads(result_file.read_text())

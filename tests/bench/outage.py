@@ -1,42 +1,50 @@
-"""The outage of a restore on the rig, from the first stop to the first write through the API. Needs root."""
+"""The outage of a restore on the rig, as a client of the API sees it. Needs root."""
 
 from __future__ import annotations
 
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from tests.bench.baseline import REPOSITORY
 from tests.bench.report import Result, median
 from tests.support.releases import extract_release
 
-NAME = "outage of a restore"
-RELEASE = "0.5.0"
+RELEASE = "0.7.0"
 RIG = str(REPOSITORY / "tests/rig/run")
+# The data that is restored, what is measured, and the highest ratio to each other method
+CASE_BY_PART = {
+    "outage": ("backup", "from the start of a restore to a write", {"script": 1.0, RELEASE: 0.5}),
+    "outage-survivor": ("survivor", "time without the API in a quorum restore", {RELEASE: 0.5}),
+}
+PARTS = tuple(CASE_BY_PART)
 
 
-def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
-    if os.geteuid():
-        yield Result(NAME, "not measured: the rig needs root", "", None)
-        return
+def run_benchmark(parts: Collection[str], directory: Path, quick: bool) -> Iterator[Result]:
     methods = {"script": "script", "current": REPOSITORY, RELEASE: extract_release(RELEASE, directory)}
-    seconds: dict[str, list[float]] = {name: [] for name in methods}
-    for name in (*methods, *(() if quick else ("current", "script") * 2)):
-        seconds[name].append(measure_on_new_rig(str(methods[name])))
-    ratios = {name: median(times) / median(seconds["script"]) for name, times in seconds.items()}
-    raw = [f"{name}: {', '.join(map(str, seconds[name]))} s, {ratios[name]:.2f} ×" for name in methods]
-    yield Result.from_ratio(NAME, ratios["current"], "a plain script", 1.2, raw)
+    for data, title, max_ratios in (CASE_BY_PART[part] for part in PARTS if part in parts):
+        if os.geteuid():
+            yield Result(title, "not measured: the rig needs root", "", None)
+            continue
+        seconds: dict[str, list[float]] = {name: [] for name in ("current", *max_ratios)}
+        for name in [*seconds] * (1 if quick else 3):
+            seconds[name].append(measure_on_new_rig(data, str(methods[name])))
+        raw = [f"{name}: {', '.join(map(str, times))} s" for name, times in seconds.items()]
+        for name, max_ratio in max_ratios.items():
+            ratio = median(seconds["current"]) / median(seconds[name])
+            yield Result.from_ratio(title, ratio, name, max_ratio, raw)
 
 
-def measure_on_new_rig(method: str) -> float:
+def measure_on_new_rig(data: str, method: str) -> float:
     """A new rig is up sooner than the members of a restored one have joined."""
-    with subprocess.Popen([RIG, "up"], stdout=subprocess.PIPE, text=True) as rig:
+    env = os.environ | {"ETCD_SNAPSHOT_COUNT": "100"}  # quorum-restore.sh is used only with a raft snapshot
+    with subprocess.Popen([RIG, "up"], env=env, stdout=subprocess.PIPE, text=True) as rig:
         try:
             if not any("Ctrl-C" in line for line in rig.stdout):
                 sys.exit("The rig did not start.")
-            argv = [RIG, "enter", "python", "-m", "tests.rig.timed_restore", method]
+            argv = [RIG, "enter", "python", "-m", "tests.rig.timed_restore", data, method]
             return float(subprocess.check_output(argv, text=True))
         finally:
             rig.terminate()

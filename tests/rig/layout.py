@@ -17,6 +17,8 @@ UP = BUILD / "rig/up"  # all that a running rig writes
 
 BALANCER = "192.0.2.1"
 API = f"https://{BALANCER}:6443"
+REGISTRY_PORT = 5000
+REGISTRY = f"{BALANCER}:{REGISTRY_PORT}"  # a mirror of the image's own registry
 NODES = tuple(
     LabNode(f"master-{n}", UP / f"master-{n}/root", 2379, 2380, 9978, 22, address=f"192.0.2.1{n}")
     for n in range(3)

@@ -29,6 +29,7 @@ from tests.rig.layout import (
     OPENSHIFT,
     PLAN,
     QUOTA,
+    REGISTRY,
     UP,
 )
 from tests.support.waiting import poll_until
@@ -43,6 +44,12 @@ TIMING = {"ETCD_HEARTBEAT_INTERVAL": "500", "ETCD_ELECTION_TIMEOUT": "2500"}
 RESTARTS = "[ ! -e /var/log/etcd/started ] || LAB_RESTARTS=1\ntouch /var/log/etcd/started\n"
 # From 4.18, OpenShift's /readyz has no check of etcd. The load balancer and the nodes' clients ask like this.
 READYZ = "/readyz?exclude=etcd&exclude=etcd-readiness"
+INIT_CONTAINERS = ("setup", "etcd-ensure-env-vars", "etcd-resources-copy")
+# A new kubelet that finds such a volume on its disk reads its Node before it mounts any other.
+TEMPORARY_VOLUME = {"name": "tmp-dir", "emptyDir": {}}
+TEMPORARY_MOUNT = {"name": "tmp-dir", "mountPath": "/tmp"}
+API_SHUTDOWN_DELAY_SECONDS, API_GRACE_SECONDS = 70, 135  # as in OpenShift
+NO_IMAGE_MARKER = "/var/lib/no-image"
 IDLE = ["/bin/sh", "-c", "trap exit TERM; sleep infinity & wait"]
 
 
@@ -79,8 +86,11 @@ def power_on(node):
     start_daemon(node.name, FILES / "boot.sh", node.name, node.root)
 
 
-def cut_power():
-    """Kill all nodes at once. As with CRI-O, their containers are gone afterwards, and the log files stay."""
+def cut_power(*, removes_images=False):
+    """Kill all nodes at once. As with CRI-O, their containers are gone afterwards, and the log files stay.
+
+    CRI-O always removes the images too. To save time, the nodes otherwise import theirs while they boot.
+    """
     parents = ",".join((UP / f"{node.name}.pid").read_text() for node in NODES)
     init_pids = run_command("pgrep", "-P", parents).split()
     for pid in init_pids:
@@ -88,6 +98,21 @@ def cut_power():
     poll_until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in init_pids))
     for node in NODES:
         shutil.rmtree(node.local_path("/var/lib/containerd"))
+        if removes_images:
+            node.local_path(NO_IMAGE_MARKER).touch()
+
+
+def damage_database(node):
+    with node.local_path(paths.DATABASE_FILE).open("r+b") as database:
+        database.write(b"\xff" * 8192)  # both meta pages
+
+
+def use_default_backoff(node):
+    """From its next start, the kubelet waits up to five minutes before it restarts a container."""
+    path = "/etc/kubernetes/kubelet.conf"
+    settings = yaml.safe_load(node.local_path(path).read_text())
+    del settings["featureGates"], settings["crashLoopBackOff"]
+    write_node_file(node, path, yaml.safe_dump(settings))
 
 
 def make_image():
@@ -135,6 +160,7 @@ def mount_root(node):
 def write_node_file(node, path, text):
     values = {"ROOT": "", "IMAGE": "/opt/etcd", "ETCD_IMAGE": IMAGE, "CLIENT_PORT": str(node.client_port)}
     values |= {"NODE": node.name, "SHELL_NAME": node.shell_name, "ADDRESS": node.address, "READYZ": READYZ}
+    values |= {"REGISTRY": REGISTRY, "NO_IMAGE_MARKER": NO_IMAGE_MARKER}
     for key, value in values.items():
         text = text.replace(f"@{key}@", value)
     # Written outside the target directory, because the kubelet would run a partial file among its manifests.
@@ -209,6 +235,12 @@ def write_etcd_pod(node, revision, *, founding):
     pod = adapt_pod(manifests.build_etcd_pod(PLAN, node, revision, new_cluster=founding))
     command = next(c["command"] for c in pod["spec"]["containers"] if c["name"] == "etcd")
     command[-1] = RESTARTS + command[-1]
+    # Before each of these, the kubelet tries to replace the mirror pod.
+    pod["spec"]["initContainers"] = [
+        {"name": name, "image": IMAGE, "command": ["true"], "volumeMounts": [dict(TEMPORARY_MOUNT)]}
+        for name in INIT_CONTAINERS
+    ]
+    pod["spec"]["volumes"].append(TEMPORARY_VOLUME)
     write_pod(node, "etcd-pod", pod)
 
 
@@ -239,6 +271,7 @@ def install_kubernetes(node, authority):
     options = {
         "kube-apiserver": [*list_api_options(PKI, PLAN.client_urls), f"--advertise-address={node.address}"]
     }
+    options["kube-apiserver"].append(f"--shutdown-delay-duration={API_SHUTDOWN_DELAY_SECONDS}s")
     if node == NODES[0]:  # on the others they would only stand by
         alone = [f"--kubeconfig={local}", "--leader-elect=false", "--secure-port=0"]
         options |= {"kube-controller-manager": alone, "kube-scheduler": alone}
@@ -252,4 +285,8 @@ def install_kubernetes(node, authority):
             {"name": program, "image": IMAGE, "command": command, "volumeMounts": mounts}
         ]
         pod["spec"]["volumes"] += [{"name": key, "hostPath": {"path": path}} for key, path in shared.items()]
+        if program == "kube-apiserver":
+            mounts.append(TEMPORARY_MOUNT)
+            pod["spec"]["volumes"].append(TEMPORARY_VOLUME)
+            pod["spec"]["terminationGracePeriodSeconds"] = API_GRACE_SECONDS
         write_pod(node, name, pod)

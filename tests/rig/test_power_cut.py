@@ -11,7 +11,6 @@ import pytest
 
 from etcdtui.config import clusters
 from etcdtui.config.selection import select_host
-from etcdtui.lab import paths
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -58,8 +57,7 @@ def cut_power_during_writes(damaged_nodes):
     is_off.set()
     writer.join()
     for node in damaged_nodes:
-        with node.local_path(paths.DATABASE_FILE).open("r+b") as database:
-            database.write(b"\xff" * 8192)  # both meta pages
+        nodes.damage_database(node)
     boot_nodes()
     return {key: cut_at - at for key, at in acknowledged_at.items()}
 

@@ -1,6 +1,6 @@
-"""Restores a backup on a running rig, and prints the seconds of the outage as a client sees it.
+"""Restores a running rig, and prints the seconds from the start of the run as a client of the API sees them.
 
-The argument is "script", or the directory with the source of an etcdtui.
+The arguments are "backup" or "survivor", and then "script" or the directory with the source of an etcdtui.
 """
 
 import json
@@ -12,67 +12,91 @@ import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from itertools import pairwise
 
-from tests.rig.driving import CONFIG, PROCEDURE_TIMEOUT, is_healthy, run_as_root, wait_until
+from tests.rig import nodes
+from tests.rig.driving import CONFIG, PROCEDURE_TIMEOUT, boot_nodes, is_healthy, run_as_root, wait_until
 from tests.rig.layout import API, FILES, NODES, UP
 from tests.rig.openshift import make_ssl_context
 from tests.support.waiting import poll_until
 
 BACKUP = "/home/core/assets/backup"
 RECOVERY, *OTHERS = NODES
+MAX_WRITE_GAP_SECONDS = 3.0  # a longer time between two accepted writes is an outage
 
 
-def create_marker(created):
-    """It exists from after the backup, so this succeeds again only on the restored cluster."""
-    body = json.dumps({"metadata": {"name": "marker"}}).encode()
+def create_config_map(metadata, accepted_times):
     url = f"{API}/api/v1/namespaces/default/configmaps"
+    body = json.dumps({"metadata": metadata}).encode()
     request = urllib.request.Request(url, body, {"Content-Type": "application/json"})
     with suppress(OSError), urllib.request.urlopen(request, timeout=70, context=make_ssl_context()):
-        created.set()
+        accepted_times.append(time.monotonic())
 
 
-def wait_for_write():
-    created, deadline = threading.Event(), time.monotonic() + PROCEDURE_TIMEOUT
-    while not created.wait(1):
-        assert time.monotonic() < deadline, "the API accepts no write"
-        threading.Thread(target=create_marker, args=(created,), daemon=True).start()
+def write_until(is_done, **metadata):
+    """Try a write every second, and return when each was accepted. ``is_done`` gets those times."""
+    accepted_times = []
+
+    def write_and_check():
+        threading.Thread(target=create_config_map, args=(metadata, accepted_times), daemon=True).start()
+        return is_done(accepted_times)
+
+    poll_until(write_and_check, timeout=PROCEDURE_TIMEOUT, interval=1)
+    return accepted_times
 
 
-def start_script(pool):
-    """The documented commands on all hosts at once, and the restart that ends the kubelet's wait."""
+def start_script():
+    """The documented commands, on all hosts at once."""
+    pool = ThreadPoolExecutor()
     for node in OTHERS:
         pool.submit(run_as_root, node, "/usr/local/bin/disable-etcd.sh; mv /var/lib/etcd/member /var/lib/old")
-    pool.submit(
-        run_as_root, RECOVERY, f"/usr/local/bin/cluster-restore.sh {BACKUP}; systemctl restart kubelet"
-    )
+    pool.submit(run_as_root, RECOVERY, f"/usr/local/bin/cluster-restore.sh {BACKUP}")
 
 
-def start_etcdtui(source):
-    argv = [sys.executable, "-P", FILES / "restore_driver.py", CONFIG, UP / "state", RECOVERY.name]
-    return subprocess.Popen(argv, env=os.environ | {"PYTHONPATH": source}, stdout=sys.stderr)
+def start_etcdtui(source, data):
+    """Return the process once its run has started. It ends with the rig at the latest."""
+    argv = [sys.executable, "-P", FILES / "restore_driver.py", CONFIG, UP / "state", RECOVERY.name, data]
+    program = subprocess.Popen(argv, env=os.environ | {"PYTHONPATH": source}, stdout=subprocess.PIPE)
+    assert program.stdout.readline(), "etcdtui has made no plan"
+    return program
 
 
-def main(method):
+def time_backup_restore(method):
+    """The marker exists from after the backup, so only the restored cluster accepts it again."""
+    for node in NODES:
+        run_as_root(node, "systemctl restart kubelet")
+    run_as_root(RECOVERY, f"/usr/local/bin/cluster-backup.sh {BACKUP}")
     wait_until(is_healthy)
-    pool = ThreadPoolExecutor()
+    write_until(bool, name="marker")
     if method == "script":
-        run_as_root(RECOVERY, f"/usr/local/bin/cluster-backup.sh {BACKUP}")
-    else:  # 0.5.0 restores only its own backups
-        argv = [sys.executable, "-m", "etcdtui", "backup", "--config", CONFIG, "--cluster", "ssh"]
-        subprocess.run(argv, cwd=method, stdout=subprocess.DEVNULL, check=True)
-    wait_for_write()
-    program = start_script(pool) if method == "script" else start_etcdtui(method)  # it ends with the rig
-    manifests = [node.local_path("/etc/kubernetes/manifests/etcd-pod.yaml") for node in NODES]
+        start_script()
+    else:
+        start_etcdtui(method, "backup")
+    started_at = time.monotonic()
+    return write_until(bool, name="marker")[0] - started_at
 
-    def has_stop_begun():
-        assert program is None or program.poll() is None, "etcdtui has ended"
-        return not all(path.exists() for path in manifests)
 
-    poll_until(has_stop_begun, timeout=PROCEDURE_TIMEOUT, interval=0.05)
-    stopped_at = time.monotonic()
-    wait_for_write()
-    print(f"{time.monotonic() - stopped_at:.1f}")
+def time_survivor_restore(source):
+    """Add up both outages."""
+    nodes.cut_power()
+    for node in OTHERS:
+        nodes.damage_database(node)
+    boot_nodes()
+    program, started_at = start_etcdtui(source, "survivor"), time.monotonic()
+    during_run = write_until(lambda _: program.poll() is not None, generateName="write-")
+    assert program.returncode == 0
+    afterwards = write_until(bool, generateName="write-")
+    gaps = (later - earlier for earlier, later in pairwise(sorted([started_at, *during_run, *afterwards])))
+    return sum(gap for gap in gaps if gap > MAX_WRITE_GAP_SECONDS)
+
+
+def main(data, method):
+    wait_until(is_healthy)
+    for node in NODES:
+        nodes.use_default_backoff(node)
+    measure = time_backup_restore if data == "backup" else time_survivor_restore
+    print(f"{measure(method):.1f}")
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])

@@ -48,6 +48,8 @@ def main(root: str, system_path: str, image: str, args: list[str]) -> int:
         return run_container_command(subcommand, containers, rest, system_path, image)
     if subcommand == "stop":
         return run_stop(containers, rest, lambda container, timeout: stop_container(root, container, timeout))
+    if subcommand == "inspecti" and rest:
+        return run_inspect_image(rest[-1], is_present=rest[-1].startswith("localhost/"))
     if subcommand == "version":
         print("RuntimeName:  lab\nRuntimeApiVersion:  v1")
         return 0
@@ -323,6 +325,13 @@ def run_inspect(container: ContainerRecord) -> int:
         "logPath": container["log"],
     }
     print(json.dumps({"status": status, "info": {"pid": container["pid"] or 0}}, indent=2))
+    return 0
+
+
+def run_inspect_image(image: str, *, is_present: bool) -> int:
+    if not is_present:
+        return report_fatal(f'no such image "{image}" present')
+    print(json.dumps({"status": {"repoTags": [image]}}, indent=2))
     return 0
 
 

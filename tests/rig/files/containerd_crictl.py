@@ -12,6 +12,7 @@ import crictl
 LOGS = "/var/log/containers"
 SOCKET = "/run/containerd/containerd.sock"
 STATES = "/var/lib/containerd/io.containerd.grpc.v1.cri/containers"
+GRACE_SECONDS = {"openshift-etcd": 10, "openshift-kube-apiserver": 135}  # as in the manifests
 DATA, HEADERS, RESET, SETTINGS = 0, 1, 3, 4  # frame types of HTTP/2
 END_STREAM, END_HEADERS = 1, 4
 
@@ -35,7 +36,7 @@ def read_containers():
             "restarts": int(os.path.basename(log).removesuffix(".log")),
             "state": "exited" if status["FinishedAt"] else "running",
             "created": status["CreatedAt"] / 1e9,
-            "grace_seconds": 10 if namespace == "openshift-etcd" else 30,  # as in the manifests
+            "grace_seconds": GRACE_SECONDS.get(namespace, 30),
             "started_at": format_time(status["StartedAt"]),
             "finished_at": format_time(status["FinishedAt"]),
             "exit_code": status["ExitCode"],
@@ -78,18 +79,16 @@ def encode_text(text):
     return bytes([len(text)]) + text.encode()
 
 
-def stop_container(container, timeout):
-    """Send crictl's gRPC request, so that containerd itself handles a stop beside the kubelet's."""
+def call_runtime(method, message):
+    """Send one of crictl's gRPC requests. Return the start of the reply, or None for an error."""
     headers = {
         ":method": "POST",
         ":scheme": "http",
-        ":path": "/runtime.v1.RuntimeService/StopContainer",
+        ":path": f"/runtime.v1.{method}",
         ":authority": "localhost",
         "content-type": "application/grpc",
     }
     block = b"".join(b"\0" + encode_text(name) + encode_text(value) for name, value in headers.items())
-    seconds = bytes([timeout % 128 + 128, timeout // 128])  # a varint
-    message = b"\x0a" + encode_text(container["id"]) + b"\x10" + seconds
     with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as replies:
         connection.connect(SOCKET)
         connection.sendall(
@@ -100,14 +99,31 @@ def stop_container(container, timeout):
         )
         while header := replies.read(9):
             length, kind, flags, _stream = struct.unpack(">3sBBI", header)
-            replies.read(int.from_bytes(length))
+            payload = replies.read(int.from_bytes(length))
             if kind in (DATA, RESET) or (kind == HEADERS and flags & END_STREAM):
-                return kind == DATA  # an error has only headers
-    return False
+                return payload[5:] if kind == DATA else None  # an error has only headers
+    return None
+
+
+def stop_container(container, timeout):
+    """containerd itself handles a stop beside the kubelet's."""
+    seconds = bytes([timeout % 128 + 128, timeout // 128])  # a varint
+    message = b"\x0a" + encode_text(container["id"]) + b"\x10" + seconds
+    return call_runtime("RuntimeService/StopContainer", message) is not None
+
+
+def inspect_image(image):
+    spec = b"\x0a" + encode_text(image)
+    status = call_runtime("ImageService/ImageStatus", b"\x0a" + bytes([len(spec)]) + spec)
+    if status is None:
+        return crictl.report_fatal(f'image status for "{image}" request: rpc error: code = Unknown')
+    return crictl.run_inspect_image(image, is_present=bool(status))
 
 
 def main(verb, *args):
     require_runtime()
+    if verb == "inspecti":
+        return inspect_image(args[-1])
     crictl.get_exit_reason = lambda container: container["reason"]
     containers = sorted(read_containers(), key=lambda container: container["created"], reverse=True)
     if verb == "ps":

@@ -9,7 +9,7 @@
   [Service]
   Type=notify
   ExecStart=/usr/bin/containerd
-  ExecStartPost=/usr/bin/ctr -n k8s.io images import /opt/image/image.tar
+  ExecStartPost=/bin/sh -c 'rm @NO_IMAGE_MARKER@ 2>/dev/null || ctr -n k8s.io images import /opt/image/image.tar'
   TimeoutStartSec=600
   Delegate=yes
   KillMode=process
@@ -31,6 +31,8 @@
   disable_apparmor = true
   [plugins."io.containerd.grpc.v1.cri".cni]
   bin_dir = "/usr/lib/cni"
+  [plugins."io.containerd.grpc.v1.cri".registry.mirrors.localhost]
+  endpoint = ["http://@REGISTRY@"]
 /etc/cni/net.d/pods.conf: |
   {"cniVersion": "0.4.0", "name": "pods", "type": "ptp",
    "ipam": {"type": "host-local", "subnet": "198.51.100.0/24"}}
