@@ -11,6 +11,7 @@ from typing import NamedTuple
 from etcdtui.etcd.logs.catalogue import (
     DAMAGED_DATABASE,
     DAMAGED_LOG,
+    DENIED_WITHOUT_PATH,
     REMOVED,
     SERVING,
     STOP_SIGNAL,
@@ -113,6 +114,10 @@ def _find_failure(recent: Sequence[_Line], run: _Run, running: bool, exit_code: 
     ending = [line for line in recent if line.number > survived]
     has_failed = not running and exit_code not in _INTERRUPTED_EXIT_CODES
     crash_lines = [line for line in ending if line.level is LogLevel.FATAL]
+    # The start script has gone on after such a warning.
+    ending = [
+        x for x in ending if x.symptom is not DENIED_WITHOUT_PATH or x.level is not None or x is ending[-1]
+    ]
     error = _find_most_severe(line for line in ending if _is_possible_cause(line, has_failed))
     if not crash_lines:
         if error is None and has_failed:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Generic, TypeVar
 
@@ -58,6 +58,7 @@ SERVING = Symptom("serves", 12, "it is serving clients")
 STOP_SIGNAL = Symptom("ended", 10, "it was stopped")
 REMOVED = Symptom("removed", 95, "removed from the cluster, but started with its old data")
 _WRITE_DENIED = Symptom("forbidden", 93, "data directory not writable")
+DENIED_WITHOUT_PATH = replace(_WRITE_DENIED, weight=92)  # it may be a harmless warning of the start script
 _NO_LEADER = Symptom("elections", 40, "it has no leader")
 _SLOW_REQUESTS = Symptom("slow-apply", 15, "slow requests")
 _PEER_DOWN = Symptom("peer-down", 20, "a peer is unreachable")
@@ -136,10 +137,10 @@ KNOWN_MESSAGES = (
         Symptom("files", 93, "certificate files unusable"),
     ),
     KnownMessage(
-        r"(?<!auth: )(?<!etcdserver: )permission denied"
-        r"|(open|mkdir|write|rename|remove) .*operation not permitted",
+        r"/[^\s/]*: permission denied|(open|mkdir|write|rename|remove) .*operation not permitted",
         _WRITE_DENIED,
     ),
+    KnownMessage(r"(?<!auth: )(?<!etcdserver: )permission denied", DENIED_WITHOUT_PATH),
     KnownMessage(
         r"too many open files|file too large|disk quota exceeded|failed to create new OS thread",
         Symptom("limit", 93, "it reached a resource limit"),

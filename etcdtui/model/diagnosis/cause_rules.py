@@ -24,6 +24,7 @@ from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis import (
     exit_rules,
     host_rules,
+    image_rules,
     invariant_rules,
     machine_rules,
     peer_url_rules,
@@ -513,6 +514,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     host_rules.diagnose_unusable_filesystem,
     host_rules.diagnose_runtime_of_stopped_member,
     host_rules.diagnose_etcd_beside_failing_kubelet,
+    image_rules.diagnose_failing_sandbox,
     host_rules.diagnose_blocked_pod,
     diagnose_pending_start,
     _diagnose_logged_failure,

@@ -184,6 +184,18 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "systemctl status crio",
         traits=Trait.CURE_LEAVES_ETCD | Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
     ),
+    "BOOT_WAITING": CauseInfo(
+        RecommendedAction.REPAIR,
+        "Keep the member. Find out why that unit does not finish",
+        "systemctl list-jobs",
+        wait_seconds=600.0,
+        traits=Trait.CURE_LEAVES_ETCD | Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
+    ),
+    "IMAGE_MISSING": CauseInfo(
+        RecommendedAction.REPAIR,
+        "Check the registry, its DNS, the proxy and the pull secret. A restore does not cure this",
+        traits=Trait.CURE_LEAVES_ETCD | Trait.FAILS_ANY_DATA | Trait.BREAKS_NEW_MEMBER,
+    ),
     "POD_BLOCKED": CauseInfo(
         RecommendedAction.REPAIR,
         "Fix what that container reports. Do not replace the member",

@@ -10,6 +10,7 @@ from etcdtui.model.cluster.replaced_machine import is_default_hostname
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import describe_container
+from etcdtui.model.diagnosis.image_rules import diagnose_waiting_boot
 from etcdtui.model.diagnosis.reversible_causes import (
     check_address,
     check_memory,
@@ -127,6 +128,8 @@ def diagnose_runtime_down(evidence: Evidence) -> Diagnosis | None:
     finding, host = check_runtime(evidence).finding, evidence.host_evidence
     if not finding:
         return None
+    if waiting_boot := diagnose_waiting_boot(evidence):
+        return waiting_boot
     is_stopped = host.runtime_state in ("failed", "inactive", "masked")
     reasons = [EvidenceRow("Runtime", finding)]
     if host.runtime_unit:

@@ -74,6 +74,8 @@ _TOPICS_BY_CAUSE = {
     Cause.HOST_OVERLOADED: (ReversibleCause.MEMORY,),
     Cause.RESOURCE_LIMIT: (ReversibleCause.CONFIGURATION,),
     Cause.RUNTIME_DOWN: (ReversibleCause.RUNTIME,),
+    Cause.BOOT_WAITING: (ReversibleCause.RUNTIME,),
+    Cause.IMAGE_MISSING: (ReversibleCause.RUNTIME,),
     Cause.POD_BLOCKED: (ReversibleCause.RUNTIME, ReversibleCause.CONFIGURATION),
     Cause.KUBELET_FAILING: (ReversibleCause.CONFIGURATION,),
     Cause.MISCONFIGURED: (ReversibleCause.CONFIGURATION,),

@@ -32,7 +32,9 @@ _REBOOT_EXIT_CODE = 255  # what the runtime reports for a container that was run
 # What the other rules conclude during a restart of etcd, and during a reboot.
 _RESTART_CAUSES = frozenset({Cause.UNKNOWN, Cause.STOPPING, Cause.STARTING, Cause.HUNG, Cause.CUT_OFF})
 _REBOOT_CAUSES = _RESTART_CAUSES | {Cause.NODE_DOWN, Cause.NETWORK, Cause.HOST_OVERLOADED}
-_SERVICE_CAUSES = frozenset({Cause.PROCESS_EXITED, Cause.RUNTIME_DOWN, Cause.KUBELET_FAILING})
+_SERVICE_CAUSES = frozenset(
+    {Cause.PROCESS_EXITED, Cause.RUNTIME_DOWN, Cause.BOOT_WAITING, Cause.KUBELET_FAILING}
+)
 
 
 def diagnose_shutdown(evidence: Evidence) -> Diagnosis | None:

@@ -109,6 +109,11 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(Origin, "pasted", None),
         Added(LogReview, "faults", []),
     ),
+    4: (
+        Added(HostEvidence, "awaited_units", None),
+        Added(HostEvidence, "awaited_output", ""),
+        Added(HostEvidence, "pull_failure", None),
+    ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)
 

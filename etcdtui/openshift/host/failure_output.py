@@ -18,7 +18,9 @@ from etcdtui.model.cluster.probes.host_evidence import (
     HostEvidence,
     HostMessage,
     PodContainer,
+    PullFailure,
 )
+from etcdtui.openshift.host.images import list_failing_registries
 from etcdtui.openshift.host.printed_values import get_first_line, group_by_keyword
 from etcdtui.openshift.host.probe_output import TIMEOUT_EXIT_CODES, parse_assignments, split_output
 from etcdtui.openshift.json_values import parse_timestamp
@@ -26,6 +28,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.text import sanitize
 
 MAX_START_FAILURE_AGE_SECONDS = 120.0  # The kubelet repeats the error for as long as it lasts.
+MAX_PULL_FAILURE_AGE_SECONDS = 300.0  # An attempt takes minutes if the registry and its mirrors are silent.
 MAX_MOVED_DATA_AGE_SECONDS = 86400.0
 _MAX_KUBELET_ERRORS = 2  # about etcd, and again about anything else
 # The container runtime does not know which containers are init containers. These are OpenShift's.
@@ -55,8 +58,13 @@ def parse_host_evidence(stdout: bytes, host: str, layout: Layout) -> HostEvidenc
     runtime_unit, runtime_state = _parse_runtime_service(sections)
     uptime = _parse_number(get_first_line(sections, "uptime"))
     permissions = _get_result(sections, "mode")
+    containers, awaited_units = _parse_containers(sections, now), _get_result(sections, "awaited")
+    awaited_output = _parse_journal(sections.get("awaited-output"), now, uptime or math.inf)
     return HostEvidence(
-        containers=_parse_containers(sections, now),
+        containers=containers,
+        awaited_units=None if awaited_units is None else tuple(sanitize(unit, 100) for unit in awaited_units),
+        awaited_output=awaited_output[-1].text if awaited_output else "",
+        pull_failure=_parse_pull_failure(sections, containers or (), now, uptime),
         failed_units=_parse_failed_units(sections),
         runtime_unit=runtime_unit,
         runtime_state=runtime_state,
@@ -182,6 +190,21 @@ def _parse_containers(sections: _Sections, now: float | None) -> tuple[PodContai
         if name not in containers or (containers[name].created or math.inf) < failed_at:
             containers[name] = PodContainer(name, "waiting", name in _INIT_CONTAINERS, reason=reason)
     return tuple(containers.values())
+
+
+def _parse_pull_failure(
+    sections: _Sections, containers: Sequence[PodContainer], now: float | None, uptime: float | None
+) -> PullFailure | None:
+    """Return a recent failure since the boot, unless the pod has got a container after it."""
+    if now is None:
+        return None
+    max_age = min(MAX_PULL_FAILURE_AGE_SECONDS, uptime or math.inf)
+    since = max([now - max_age, *(container.created or 0.0 for container in containers)])
+    for line in sections.get("awaited-pull" if "awaited" in sections else "sandbox-pull", ()):
+        failed_at, _, message = line.partition(" ")
+        if (_parse_number(failed_at) or 0.0) > since and (registries := list_failing_registries(message)):
+            return PullFailure(registries, quote_log_text(message.partition("; artifact err")[0], 400))
+    return None
 
 
 def _parse_start_failures(sections: _Sections, now: float | None) -> Iterator[tuple[str, float, str]]:

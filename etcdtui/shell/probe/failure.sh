@@ -26,6 +26,14 @@ read_journal() {
   printf '%s\n' "$lines" | awk -v count="$count" 'NR == 1 { first = $1 } NR == count { print first }' |
     say "$keyword-since"
 }
+# find_pull_error: prints the time and the error of the last failed pull. The digests would fill the line.
+find_pull_error() {
+  tr -d '\\' | sed 's/@\{0,1\}sha256:[0-9a-f]*//g' | awk '
+    match($0, /initializing source docker:|failed to pull image|(copying|reading|parsing) .* docker:/) {
+      last = $1 " " substr($0, RSTART)
+    }
+    END { if (last != "") print last }'
+}
 
 kernel() {
   # Every boot logs something, so no output means that the kernel's log is not available.
@@ -58,12 +66,27 @@ kubelet() {
       for (i = 1; i < NF - 3; i++) if ($i == "StartContainer" && $(i + 3) == "with") last[$(i + 2)] = $1 " " $(i + 4)
     }
     END { for (name in last) print name, last[name] }' | say start-failure
+  printf '%s\n' "$errors" | grep -a 'CreatePodSandboxError.*openshift-etcd/etcd-' | find_pull_error | say sandbox-pull
   echo 'kubelet-status 0'
 }
 services() {
   for unit in crio containerd; do
     query "service-$unit" systemctl show -p LoadState -p ActiveState "$unit.service"
   done
+}
+# A runtime whose start is still queued is "inactive", like one that was stopped.
+boot() {
+  queue=$(timeout -k 1 "$limit" systemctl list-jobs --no-legend --full --no-pager 2>/dev/null) || return
+  printf '%s\n' "$queue" | awk '
+    $2 ~ /^(crio|containerd)[.]service$/ && $3 == "start" && $4 == "waiting" { is_queued = 1 }
+    $3 == "start" && $4 == "running" { units = units $2 "\n" }
+    END { if (is_queued) printf "%s", units }' | head -n 3 | while read -r unit; do
+    printf '%s\n' "$unit" | say awaited
+    read_journal awaited 10 -u "$unit" </dev/null || continue
+    printf '%s\n' "$lines" | tail -n 1 | say awaited-output
+    printf '%s\n' "$lines" | find_pull_error | say awaited-pull
+  done
+  echo 'awaited-status 0'
 }
 # The newest container of each name in etcd's pod. The namespace also has installers, pruners, guards and
 # backup jobs. The kubelet names a static pod after its node. If that is not the host's name, the pod is
@@ -167,6 +190,7 @@ fi
 kernel &
 kubelet &
 services &
+boot &
 containers &
 before_boot &
 mounts &

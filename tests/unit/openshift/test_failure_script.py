@@ -287,3 +287,29 @@ def test_last_warnings_before_the_boot_are_quoted_from_the_log_file(tmp_path):
     os.utime(directory / "0.log", (1.6e9, 1.6e9))
     write_file(directory / "1.log", lines[1])
     assert [line.text for line in collect_evidence(tmp_path).log_before_boot] == ["slow fdatasync", "last"]
+
+
+CRIO_DATA = Path(__file__).parents[2] / "data/crio"
+
+
+@needs_linux
+@pytest.mark.parametrize(("age", "registries"), [(0, ("registry.example.com",)), (900, None)])
+def test_sandbox_that_cannot_pull_its_image_names_the_registry_while_it_lasts(tmp_path, age, registries):
+    _, line = (CRIO_DATA / "kubelet-no-image.txt").read_text().split(" ", 1)
+    write_file(tmp_path / "journal", f"{time.time() - age:.6f} {line}")
+    failure = collect_evidence(tmp_path, journalctl=f"cat {tmp_path}/journal").pull_failure
+    assert (failure and failure.registries) == registries
+    assert failure is None or failure.message.endswith("connection refused")
+
+
+@needs_linux
+def test_queued_runtime_names_the_unit_that_it_waits_for_and_its_registry(tmp_path):
+    error = 'Error: initializing source docker://a.example/r@sha256:12: Get "https://b.example/v2/": EOF'
+    write_file(tmp_path / "journal", f"{time.time():.6f} m bash[7]: {error}")
+    evidence = collect_evidence(
+        tmp_path,
+        systemctl=f"[ $1 = list-jobs ] && cat {CRIO_DATA}/list-jobs.txt",
+        journalctl=f"case $* in *nodeip*) cat {tmp_path}/journal;; esac",
+    )
+    assert evidence.awaited_units == ("nodeip-configuration.service",)
+    assert evidence.pull_failure.registries == ("b.example",) and evidence.awaited_output.endswith("EOF")

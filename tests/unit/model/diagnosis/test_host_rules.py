@@ -12,7 +12,13 @@ from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import PodFacts
-from etcdtui.model.cluster.probes.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
+from etcdtui.model.cluster.probes.host_evidence import (
+    DataMounts,
+    HostEvidence,
+    HostMessage,
+    PodContainer,
+    PullFailure,
+)
 from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
@@ -416,3 +422,38 @@ def test_memory_is_ruled_out_only_if_the_kernel_log_reaches_back_to_the_kill(sec
 def test_killed_etcd_is_about_to_start_if_its_manifest_has_just_been_replaced(age, is_starting):
     probe = make_probe(make_exited(137), evidence={"manifest_age": age})
     assert (diagnose_member(NODE3_DOWN, 0xA3, probe).cause is Cause.STARTING) == is_starting
+
+
+@pytest.mark.parametrize(
+    ("evidence", "advice", "subject"),
+    [
+        ({"uptime": 60.0}, RecommendedAction.WAIT, "nodeip.service"),
+        ({"uptime": 6000.0}, RecommendedAction.REPAIR, "nodeip.service"),
+        (
+            {"uptime": 60.0, "pull_failure": PullFailure(("mirror",), "EOF")},
+            RecommendedAction.REPAIR,
+            "mirror",
+        ),
+    ],
+)
+def test_queued_runtime_is_a_waiting_boot_and_not_a_stopped_service(evidence, advice, subject):
+    evidence = {**evidence, "awaited_units": ("nodeip.service",), "runtime_state": "inactive"}
+    probe = make_probe(
+        runtime_responded=False, runtime_error="no socket", kubelet="inactive", evidence=evidence
+    )
+    report = diagnose_member(NODE3_DOWN, 0xA3, probe)
+    assert (report.cause, report.advice) == (Cause.BOOT_WAITING, advice) and subject in report.summary
+
+
+@pytest.mark.parametrize(
+    ("warning", "cause"),
+    [
+        ("nice: cannot set niceness: Permission denied", Cause.DATA_DAMAGED),
+        ("open /var/lib/etcd/member/wal: permission denied", Cause.WRITE_DENIED),
+    ],
+)
+@pytest.mark.parametrize(
+    "crash", [CORRUPT_LINE, f'{{"level":"fatal","msg":"failed","error":"{CORRUPT_LINE}"}}']
+)
+def test_denied_permission_outranks_the_crash_only_if_it_names_a_file(warning, cause, crash):
+    assert diagnose_member(NODE3_DOWN, 0xA3, make_probe(make_exited(1, warning, crash))).cause is cause
