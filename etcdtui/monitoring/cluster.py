@@ -26,6 +26,7 @@ from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
 from etcdtui.monitoring.readiness import (
     are_locations_listed,
+    has_lost_quorum,
     is_api_down_without_quorum,
     is_startup_finished,
     is_verdict_awaiting_login,
@@ -204,7 +205,8 @@ class Cluster:
         """Poll the sources, never the backup locations, and wait up to ``timeout`` seconds for them.
 
         The API is not waited for if it is already failing and the members have just confirmed that there is
-        no quorum. Its request would only run into a timeout.
+        no quorum. Its request would only run into a timeout. Nor is a member that is still silent once the
+        other sources have answered, because its open request would have shown an answer at once.
         """
         from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
         from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
@@ -223,12 +225,16 @@ class Cluster:
             lambda watcher: isinstance(watcher, types) and not self._backup_watchers.includes(watcher),
             api_parts,
         )
+
+        def is_silent(source: object) -> bool:
+            return isinstance(source, EndpointWatcher) and source.is_silent
+
         without_api = {
             source: at for source, at in requested_at.items() if not isinstance(source, ApiWatcher)
         }
-        self._state.wait_for_polls(without_api, deadline - time.monotonic())
+        self._state.wait_for_polls(without_api, deadline - time.monotonic(), is_silent)
         if not is_api_down_without_quorum(self.view()):
-            self._state.wait_for_polls(requested_at, deadline - time.monotonic())
+            self._state.wait_for_polls(requested_at, deadline - time.monotonic(), is_silent)
         return self.view()
 
     def refresh_backup_listings(self, timeout: float = 0.0) -> ClusterView:
@@ -240,7 +246,10 @@ class Cluster:
         from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 
         deadline = time.monotonic() + timeout
-        watcher_types = (HostWatcher,) if self.view().api.problem else (HostWatcher, ApiWatcher)
+        view = self.view()
+        watcher_types = (
+            (HostWatcher,) if view.api.problem or has_lost_quorum(view) else (HostWatcher, ApiWatcher)
+        )
         requested_at = self._trigger_polls(
             lambda watcher: (
                 isinstance(watcher, watcher_types) or self._backup_watchers.is_location_watcher(watcher)

@@ -519,9 +519,14 @@ class ClusterState:
             self._last_poll_starts.pop(source, None)
             self._changed.notify_all()
 
-    def wait_for_polls(self, requested_at: Mapping[object, float], timeout: float) -> bool:
+    def wait_for_polls(
+        self,
+        requested_at: Mapping[object, float],
+        timeout: float,
+        is_current: Callable[[object], bool] = lambda source: False,
+    ) -> bool:
         """Wait until every source has finished a poll that started after its monotonic time in
-        ``requested_at``.
+        ``requested_at``, or ``is_current`` without one.
 
         Return False after ``timeout`` seconds. Sources that have not finished any poll yet are waited for
         too, but sources that are removed in the meantime are not.
@@ -530,7 +535,8 @@ class ClusterState:
         with self._changed:
             # A source that has been removed has no entry, and so counts as finished.
             while any(
-                self._last_poll_starts.get(source, since) < since for source, since in requested_at.items()
+                self._last_poll_starts.get(source, since) < since and not is_current(source)
+                for source, since in requested_at.items()
             ):
                 remaining = deadline - time.monotonic()
                 if remaining <= 0:

@@ -18,8 +18,9 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import NotFound, UnexpectedOutput
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.measurements.slowness import may_be_running, needs_profiling
-from etcdtui.model.cluster.member_state import build_member_rows
+from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_api
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
@@ -69,6 +70,7 @@ QUICK_RESULT_SECONDS = 4.6
 PROBE_TIMEOUT = 25.0
 # Seconds for a port to respond: at first, and on a retry if it accepted the connection.
 PORT_TIMEOUT, CONNECTED_PORT_TIMEOUT = 3, 15
+QUICK_PORT_TIMEOUT = 1  # of an attempt before those, for a member that may be waiting for quorum
 HOST_COMMAND_TIMEOUT = 10  # seconds for each command on the member's own host
 EVIDENCE_QUERY_TIMEOUT = 5  # seconds for each query for general evidence, and four times that for all
 
@@ -161,6 +163,14 @@ class _ProbeRun:
             for row in build_member_rows(view)
         )
         self._should_inspect_api = member.id in list_members_to_ask_about_api(view)
+        health = assess_cluster(view).health
+        self._may_await_quorum = (
+            self._is_host_alive
+            and health.level is HealthLevel.NO_QUORUM
+            and any(
+                row.member.id == member.id and row.state is MemberState.UNRESPONSIVE for row in health.members
+            )
+        )
         self._lock = threading.Lock()
         self._result_arrived = threading.Condition(self._lock)
         self._probe = MemberProbeResult(started_at=prober.clock())
@@ -307,16 +317,30 @@ class _ProbeRun:
         The retry waits longer if the port accepted the connection: a process may respond late, but the kernel
         of a running host does not.
         """
+        if self._may_await_quorum:
+            quick_result = self._check_ports(query_host, QUICK_PORT_TIMEOUT)
+            if not _list_timeouts(quick_result) or self._is_silence_explained(quick_result):
+                return quick_result
         first_result = self._check_ports(query_host, PORT_TIMEOUT)
-        timed_out = [
-            attempt
-            for attempt in first_result.attempts
-            if attempt.problem is not None and attempt.problem.fault is Fault.SILENT
-        ]
-        if not timed_out or not self._merge_result(first_result):
+        timed_out = _list_timeouts(first_result)
+        if not timed_out or self._is_silence_explained(first_result) or not self._merge_result(first_result):
             return first_result
         was_connected = any(attempt.connected for attempt in timed_out)
         return self._check_ports(query_host, CONNECTED_PORT_TIMEOUT if was_connected else PORT_TIMEOUT)
+
+    def _is_silence_explained(self, result: MemberProbeResult) -> bool:
+        """An etcd that has not joined a quorum since its start answers its peers, but no client."""
+        is_only_for_clients = all(a.port is Port.CLIENT and a.connected for a in _list_timeouts(result))
+        if not (self._may_await_quorum and is_only_for_clients):
+            return False
+        with self._result_arrived:
+            self._result_arrived.wait_for(
+                lambda: OWN_HOST_CHECK not in self._probe.pending, QUICK_PORT_TIMEOUT
+            )
+            container = self._probe.own_host.latest_container if self._probe.own_host else None
+        if container is None or not container.is_running:
+            return False
+        return container.find_signature("unjoined") is not None and not container.find_signature("serves")
 
     def _check_ports(self, query_host: QueryHost, seconds: int) -> MemberProbeResult:
         """Try the member's ports from one host, waiting up to ``seconds`` for each."""
@@ -451,6 +475,12 @@ def _make_failed_result(check_name: str, problem: Problem) -> MemberProbeResult:
     if check_name == OWN_HOST_CHECK:
         return MemberProbeResult(own_host_problem=problem)
     return MemberProbeResult(skipped_hosts=((check_name, problem),))
+
+
+def _list_timeouts(result: MemberProbeResult) -> list[ConnectionAttempt]:
+    return [
+        attempt for attempt in result.attempts if attempt.problem and attempt.problem.fault is Fault.SILENT
+    ]
 
 
 def _list_targets(member: Member) -> tuple[tuple[Port, str, int], ...]:

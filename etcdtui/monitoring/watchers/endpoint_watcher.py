@@ -48,6 +48,7 @@ from etcdtui.remote.link import Link, find_link
 RESPONSE_TIMEOUT = 1.0  # Seconds without a response after which a member counts as unresponsive.
 MAX_RESPONSE_TIMEOUT = 3.0  # The same for a member that has recently responded late, and so is merely slow.
 RECONNECT_AFTER_SECONDS = 8.0  # without a response for this long, a new pipe is opened
+MIN_SILENT_POLLS = 3  # so that the silence has lasted for MAX_RESPONSE_TIMEOUT
 MAX_RAFT_INDEX_SAMPLES = 4  # kept to distinguish lag from load
 MEMBER_LIST_INTERVAL = 3.0  # seconds
 GATEWAY_RETRY_INTERVAL = 60.0  # Seconds of polling with etcdctl before the gateway is tried again.
@@ -95,6 +96,8 @@ class EndpointWatcher(Watcher):
         self._link: Link | None = None
         self._member_timeout = RESPONSE_TIMEOUT
         self._unresponsive_since: float | None = None
+        self._timeout_count = 0  # of polls in a row, also across new pipes
+        self._overdue_pipe: GatewayPipe | None = None  # that of the last of those
         self._has_leader = True
         self._is_learner = False
         self._metrics = MemberMetrics(url, state, saved_state)
@@ -112,6 +115,12 @@ class EndpointWatcher(Watcher):
     @property
     def _timeout(self) -> float:
         return self._member_timeout + self._link_allowance
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether a request has gone unanswered up to this moment, for longer than a slow member takes."""
+        pipe = self._overdue_pipe
+        return pipe is not None and pipe.pending_count > 0 and self._timeout_count >= MIN_SILENT_POLLS
 
     def switch_query_host(self) -> None:
         """Close the old pipe immediately and poll again, because the query host has changed."""
@@ -141,8 +150,10 @@ class EndpointWatcher(Watcher):
         except TimedOut:
             self._unresponsive_since = self._unresponsive_since or time.monotonic()
             self._require_working_query_host(query_host)
+            self._overdue_pipe, self._timeout_count = self._pipe, self._timeout_count + 1
             raise
         except EtcdTuiError as error:
+            self._timeout_count = 0
             self._close_pipe()
             if isinstance(error, Unreachable):
                 self._require_working_query_host(query_host)
@@ -399,6 +410,7 @@ class EndpointWatcher(Watcher):
         )
 
     def _record_status(self, status: EndpointStatus, port: int) -> None:
+        self._timeout_count = 0
         self._has_leader = status.leader_id != 0
         self._is_learner = status.learner
         now = self.state.clock()
@@ -509,6 +521,7 @@ class EndpointWatcher(Watcher):
         """
         try:
             for reply in pipe.receive_responses(RESPONSE_TIMEOUT):
+                self._timeout_count = 0
                 self._adapt_timeout(reply.seconds)
         except TimedOut:
             unresponsive_since = self._unresponsive_since or time.monotonic()

@@ -18,10 +18,11 @@ from etcdtui.etcd.gateway_api import make_linearizable_read_request
 from etcdtui.etcd.http1 import HttpRequest, ResponseParser
 from etcdtui.model.advice.node_maintenance import format_reboot_answer
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.hosts.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
 from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.monitoring.watchers.late_read import LATE_READ_TIMEOUT, LateRead
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
 from etcdtui.remote.link import Link, LinkLoad
 from etcdtui.remote.runner import Runner, Stream
@@ -290,3 +291,38 @@ def test_read_that_beats_the_round_trip_counts_as_a_success_without_a_sample(mon
     (endpoint,) = state.view().endpoints
     assert endpoint.linearizable.samples == endpoint.serializable.samples == (0.5,)
     assert (endpoint.reads.value.linearizable, endpoint.reads.read_at) == (0.5, NOW + 2)
+
+
+class SilentStream(DelayedStream):
+    def receive(self, timeout: float) -> bytes:
+        if self._answers.empty():
+            raise TimedOut("No output.")
+        return self._answers.get()
+
+
+@pytest.mark.parametrize("answers", [True, False])
+def test_member_is_silent_only_while_a_long_overdue_request_is_open(answers):
+    state, stream = make_single_endpoint_state(), SilentStream()
+    access = HostAccess(ca="/ca", certificate="/crt", key="/key", openssl="openssl")
+    selector = SimpleNamespace(
+        get_selected_host=lambda: QueryHost("m1", stream, access, (), 1),
+        find_own_host=lambda url: None,
+        find_http_port=lambda url: None,
+    )
+    watcher = EndpointWatcher(URL, state, selector, lambda *_: None, bool)
+    state.register_source(watcher)
+
+    def is_current():
+        return state.wait_for_polls({watcher: time.monotonic()}, 0, lambda source: source.is_silent)
+
+    for _ in range(endpoint_watcher.MIN_SILENT_POLLS):
+        assert not is_current()
+        with pytest.raises(TimedOut):
+            watcher.poll()
+    assert is_current()
+    if answers:
+        stream.answer(b"{}")
+        watcher.poll()
+    else:
+        watcher.switch_query_host()
+    assert not is_current()

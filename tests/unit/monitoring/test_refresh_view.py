@@ -50,7 +50,7 @@ def test_refresh_skips_the_wait_for_the_api_only_if_the_members_confirm_that_it_
     api.name, endpoint.name = "api", "endpoint"
     awaited: set[object] = set()
 
-    def wait_for_polls(requested_at: Mapping[object, float], timeout: float) -> bool:
+    def wait_for_polls(requested_at: Mapping[object, float], timeout: float, _is_current) -> bool:
         awaited.update(requested_at)
         return True
 

@@ -359,3 +359,31 @@ def test_probe_waits_for_a_reachable_host_although_the_cause_is_certain(monkeypa
         member_probe._ProbeRun, "_is_diagnosis_final", lambda run: blocked.released.set() or is_final(run)
     )
     assert cluster.run_probe()[0].own_host is not None
+
+
+@pytest.mark.parametrize(
+    ("log", "peer_output", "timeouts"),
+    [
+        ("failed to publish local member", "peer code 0", [60]),
+        ("failed to publish local member", "peer code 124", [60, 3, 15]),
+        ("ready to serve client requests", "peer code 0", [60, 3, 15]),
+    ],
+)
+def test_client_port_is_not_tried_again_if_etcd_has_never_joined_a_quorum(
+    monkeypatch, log, peer_output, timeouts
+):
+    monkeypatch.setattr(member_probe, "QUICK_PORT_TIMEOUT", 60)  # also its wait for the inspection
+    view = make_view_with_endpoints(
+        make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3, Fault.SILENT)
+    )
+    cluster = FakeCluster(current_view=view, query_host_names=NODE_NAMES[2:])
+    host = cluster.hosts["masternode3"]
+    host.connect_response = (
+        f"etcdtui try\nclient code 124\nclient tcp\n{peer_output}\npeer tcp\nend\n".encode()
+    )
+    host.inspect_response = (
+        'etcdtui member\nruntime 0\ncontainer a1\ninspect     "state": "CONTAINER_RUNNING",\n'
+        f'log {{"level":"warn","msg":"{log}"}}\nlogged 0\nend\n'
+    ).encode()
+    cluster.run_probe()
+    assert host.connect_timeouts == timeouts
