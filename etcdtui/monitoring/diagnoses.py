@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.measurements.slowness import needs_profiling
 from etcdtui.model.cluster.member_state import MemberState
@@ -20,6 +21,7 @@ from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_ap
 from etcdtui.model.cluster.probes.restart_loop import may_be_in_restart_loop
 from etcdtui.model.cluster.probes.stray_process import may_run_outside_pod
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import are_hosts_inspected
@@ -120,6 +122,17 @@ def _is_crashing(pod: PodFacts, now: float) -> bool:
     return bool(pod.waiting or (pod.etcd_error and now - pod.ready_changed_at < RECENT_CRASH_SECONDS))
 
 
+def _is_probe_outdated(view: ClusterView, member_id: int) -> bool:
+    return _was_host_key_trusted(view, member_id) or _has_manifest_returned(view, member_id)
+
+
+def _was_host_key_trusted(view: ClusterView, member_id: int) -> bool:
+    problem, row = view.probes[member_id].own_host_problem, assess_cluster(view).health.find_member(member_id)
+    if problem is None or problem.fault is not Fault.HOST_KEY or row is None or row.host is None:
+        return False
+    return row.host.link.problem is None and row.host.access_method is AccessMethod.SSH
+
+
 def _has_manifest_returned(view: ClusterView, member_id: int) -> bool:
     """Return whether the manifest that the probe missed is back. Without quorum, etcd stays silent anyway."""
     probe, row = view.probes[member_id], assess_cluster(view).health.find_member(member_id)
@@ -162,7 +175,7 @@ class DiagnosisWatcher(Watcher):
         previous_api_ids, self._api_ids = self._api_ids, list_members_to_ask_about_api(view)
         stopped_ids = {member_id for member_id, responds in self._is_responding.items() if not responds}
         changed_ids |= (previous_api_ids ^ self._api_ids) - stopped_ids  # the API does not explain those
-        for member_id in changed_ids.union(filter(partial(_has_manifest_returned, view), view.probes)):
+        for member_id in changed_ids.union(filter(partial(_is_probe_outdated, view), view.probes)):
             self._changed_at[member_id] = now
             self._next_probe_at[member_id] = now + FIRST_PROBE_DELAY_SECONDS
             self.state.set_probe(member_id, None)  # it explains an earlier state

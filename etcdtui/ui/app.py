@@ -291,7 +291,7 @@ class EtcdTui(AppActions, TerminalApp):
         step_node = self.state.find_node(get_step_target(finding.step)) if finding and finding.step else None
         build_document = partial(make_finding_document, key=event.key)
         if host_key is not None:
-            self.host_key_prompts.prompt_for_key(host_key)
+            self.host_key_prompts.prompt_for_keys([host_key])
         elif finding is not None and finding.member_id is not None:
             self.open_node_page(finding.member_id)
         elif step_node is not None and step_node.row is None:

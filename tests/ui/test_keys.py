@@ -211,11 +211,10 @@ async def test_dismissed_host_key_prompts_trust_nothing_and_return_only_by_comma
     cluster.keys.append(HostKeyUnknown("masternode2[/red]", 22, "ssh-ed25519", "SHA256:def", "line 2"))
     async with drive_app(cluster=cluster) as driver:
         for _ in range(2):
-            for fingerprint in (key.fingerprint, "SHA256:def"):
-                assert driver.screen_name == "HostKeyScreen" and fingerprint in driver.text
-                assert driver.app.focused.id == "word"
-                await driver.press("escape")
-                await driver.show_view(cluster.current_view)
+            assert driver.screen_name == "HostKeyScreen" and driver.app.focused.id == "word"
+            assert key.fingerprint in driver.text and "SHA256:def" in driver.text
+            await driver.press("escape")
+            await driver.show_view(cluster.current_view)
             assert driver.screen_name == "DashboardScreen", "asked once, not again and again"
             await driver.run_command("trust")
         assert not [call for call in cluster.calls if call.startswith("trust")]
@@ -247,16 +246,17 @@ async def test_enter_on_the_unknown_host_key_finding_reopens_the_dismissed_promp
         assert driver.screen_name == "DocumentScreen", "the key is no longer unknown"
 
 
-async def test_host_key_is_trusted_only_after_typing_trust() -> None:
+async def test_host_keys_are_trusted_together_and_only_after_typing_trust() -> None:
     key = HostKeyUnknown("masternode1", 2222, "ssh-ed25519", "SHA256:abc", "line")
-    cluster = fakes.FakeCluster(fakes.make_healthy_view(), keys=[key])
+    other_key = HostKeyUnknown("masternode2", 22, "ssh-ed25519", "SHA256:def", "line 2")
+    cluster = fakes.FakeCluster(fakes.make_healthy_view(), keys=[key, other_key])
     async with drive_app(cluster=cluster) as driver:
         await driver.wait_for_screen("HostKeyScreen")
         await driver.press(*"trus", "enter")
         assert driver.screen_name == "HostKeyScreen"
         assert driver.app.screen.query_one("#trust").disabled
         await driver.press("t", "enter", "enter")
-        await driver.wait_until(lambda: "trust SHA256:abc" in cluster.calls)
+        await driver.wait_until(lambda: {"trust SHA256:abc", "trust SHA256:def"} <= set(cluster.calls))
         await driver.run_command("trust")
         assert "There are no unknown SSH host keys" in driver.text
 

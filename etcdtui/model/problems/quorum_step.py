@@ -23,9 +23,20 @@ from etcdtui.model.problems.held_steps import make_procedure_wait, wait_for_late
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook, format_choice_of_members
 from etcdtui.model.problems.remedies import make_restore_step
+from etcdtui.model.sources.problems import Fault
+from etcdtui.text import join_with_and
 
 
 def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Sequence[NodeProblem]) -> NextStep:
+    step, untrusted = _choose_cure(view, health, problems), _list_untrusted_hosts(health)
+    if not untrusted or assess_quorum_outlook(view, health).prospect <= Prospect.STOPPED:
+        return step  # the hosts that were read are enough for a quorum
+    # If the user declines a key, its host counts as one that stays down.
+    otherwise = step.fallback if step.problem == Cause.NODE_DOWN else step
+    return replace(_advise_trusting_keys(view, untrusted), fallback=otherwise)
+
+
+def _choose_cure(view: ClusterView, health: ClusterHealth, problems: Sequence[NodeProblem]) -> NextStep:
     make_manual_step = partial(NextStep, NextStepKind.MANUAL, problem=Cause.NO_QUORUM)
     manager = find_external_manager(view)
     if manager is not None and manager.recovery_hint:
@@ -43,7 +54,7 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
     if outlook.prospect is Prospect.HOST_DOWN:  # waiting for another member cannot bring quorum back
         ready.sort(key=lambda problem: problem.step.kind is NextStepKind.WAIT)
     step = ready[0].step
-    fallback = choose_quorum_step(view, health, ready[1:]) if ready[1:] else restore
+    fallback = _choose_cure(view, health, ready[1:]) if ready[1:] else restore
     rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]
     names = format_choice_of_members(rows, outlook.count_missing_votes(Prospect.STOPPED))
     row = ready[0].node.row
@@ -65,6 +76,21 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
         Advice(f"Repair {names or step.node} before you consider a restore.", instruction),
     )
     return replace(step, message=message, fallback=fallback if step.kind is NextStepKind.MANUAL else None)
+
+
+def _list_untrusted_hosts(health: ClusterHealth) -> list[str]:
+    """Such a host is up, and nothing is known about its data."""
+    hosts = filter(None, (row.host for row in health.members))
+    return [host.name for host in hosts if host.link.problem and host.link.problem.fault is Fault.HOST_KEY]
+
+
+def _advise_trusting_keys(view: ClusterView, hosts: Sequence[str]) -> NextStep:
+    keys = f"the SSH host {'keys' if hosts[1:] else 'key'} of {join_with_and(hosts)}"
+    message = view.hints.choose_wording(
+        f"Use :trust to check {keys}. The next step depends on the data there.",
+        f"Check and trust {keys}, with ssh or in the dashboard. The next step depends on the data there.",
+    )
+    return NextStep(NextStepKind.MANUAL, message, problem=Cause.NOT_READ)
 
 
 def _advise_restore(view: ClusterView) -> NextStep:

@@ -1,7 +1,8 @@
-"""Dialog for an unknown SSH host key: the user compares the fingerprint, then types a word."""
+"""Dialog for unknown SSH host keys: the user compares the fingerprints, then types a word."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import ClassVar
 
 from textual import on
@@ -11,7 +12,7 @@ from textual.containers import Horizontal
 from textual.widgets import Button, Input
 
 from etcdtui.errors import HostKeyUnknown
-from etcdtui.text import sanitize
+from etcdtui.text import join_with_and, sanitize
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, plain_line
 from etcdtui.ui.widgets.dialog import Dialog, DialogBody
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
@@ -27,33 +28,31 @@ class HostKeyScreen(DebouncedDialog[bool]):
         Binding("escape", "dismiss(False)", "Not now", key_display="esc")
     ]
 
-    def __init__(self, key: HostKeyUnknown, unread_reason: str = "") -> None:
+    def __init__(self, keys: Sequence[HostKeyUnknown], unread_reason: str = "") -> None:
         super().__init__()
-        self.key, self._unread_reason = key, unread_reason
+        self.keys, self._unread_reason = keys, unread_reason
 
     def compose(self) -> ComposeResult:
-        key = self.key
-        host = sanitize(key.host, 200) if key.port == 22 else f"{sanitize(key.host, 200)}  port {key.port}"
-        opening = "This host's SSH key is not in any known_hosts file."
+        is_single = len(self.keys) == 1
+        subject = "this host's key" if is_single else "the keys of these hosts"
+        opening = f"No known_hosts file has {subject}."
         if self._unread_reason:
-            opening = f"{sanitize(self._unread_reason, 1000)} No other known_hosts file has this host's key."
+            opening = f"{sanitize(self._unread_reason, 1000)} No other known_hosts file has {subject}."
+        files = join_with_and(sorted({sanitize(key.file, 200) for key in self.keys}))
         lines: list[Line] = [
             plain_line(opening),
             (),
-            (("Host         ", Role.MUTED), (host, Role.STRONG)),
-            (("Key type     ", Role.MUTED), (sanitize(key.key_type, 60), Role.PLAIN)),
-            (("Fingerprint  ", Role.MUTED), (sanitize(key.fingerprint, 200), Role.STRONG)),
-            (("File         ", Role.MUTED), (sanitize(key.file, 200), Role.PLAIN)),
+            *(line for key in self.keys for line in _render_key(key)),
             (),
             plain_line("On the host's console, this must print the same fingerprint:"),
-            (
-                ("  $ ", Role.MUTED),
-                (f"ssh-keygen -lf /etc/ssh/ssh_host_{_get_algorithm_name(key)}_key.pub", Role.STRONG),
+            *(
+                (("  $ ", Role.MUTED), (f"ssh-keygen -lf /etc/ssh/ssh_host_{name}_key.pub", Role.STRONG))
+                for name in sorted(set(map(_get_algorithm_name, self.keys)))
             ),
             plain_line("If it differs, another machine is responding. Do not trust the key."),
             (),
             (
-                ("To add it to that file, type ", Role.PLAIN),
+                (f"To add {'it' if is_single else 'them'} to {files}, type ", Role.PLAIN),
                 (CONFIRMATION_WORD, Role.KEY),
                 (". To decide later, use :trust.", Role.PLAIN),
             ),
@@ -63,10 +62,16 @@ class HostKeyScreen(DebouncedDialog[bool]):
             Input(placeholder=f"type {CONFIRMATION_WORD} here", compact=True, id="word"),
             Horizontal(
                 Button("Not now  esc", id="cancel", compact=True),
-                Button("Trust this key", id="trust", compact=True, disabled=True, classes="-danger"),
+                Button(
+                    "Trust this key" if is_single else "Trust all of them",
+                    id="trust",
+                    compact=True,
+                    disabled=True,
+                    classes="-danger",
+                ),
                 classes="buttons",
             ),
-            title="Unknown SSH host key",
+            title="Unknown SSH host key" if is_single else f"{len(self.keys)} unknown SSH host keys",
             css_class="-warn",
         )
 
@@ -85,6 +90,14 @@ class HostKeyScreen(DebouncedDialog[bool]):
         event.stop()
         trusted = event.button.id == "trust" and self.query_one("#word", Input).value == CONFIRMATION_WORD
         self.dismiss(trusted)
+
+
+def _render_key(key: HostKeyUnknown) -> tuple[Line, Line]:
+    host = sanitize(key.host, 200) if key.port == 22 else f"{sanitize(key.host, 200)}  port {key.port}"
+    return (
+        ((host, Role.STRONG), (f"  {sanitize(key.key_type, 60)}", Role.MUTED)),
+        ((f"  {sanitize(key.fingerprint, 200)}", Role.STRONG),),
+    )
 
 
 def _get_algorithm_name(key: HostKeyUnknown) -> str:

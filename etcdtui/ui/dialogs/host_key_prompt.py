@@ -45,57 +45,49 @@ def _get_unreadable(key: HostKeyUnknown) -> KnownHostsUnreadable | None:
 
 
 class HostKeyPrompts:
-    """Prompts for unknown keys, one at a time."""
+    """Prompts for all unknown keys together. The finding about a host prompts for its key alone."""
 
     def __init__(self, app: BaseApp) -> None:
         self.app = app
         self._prompted_fingerprints: set[str] = set()
-        self._reported_reasons: set[str] = set()
 
     def prompt_if_due(self) -> None:
-        """Prompt for the next key, unless the user is busy."""
-        if self.app.is_user_busy:
+        """Prompt for the new keys, unless the user is busy, or another host may be about to present one."""
+        keys = self.app.cluster.unknown_host_keys()
+        if self.app.is_user_busy or all(key.fingerprint in self._prompted_fingerprints for key in keys):
             return
-        for key in self.app.cluster.unknown_host_keys():
-            if key.fingerprint in self._prompted_fingerprints:
-                continue
-            unreadable = _get_unreadable(key)
-            if unreadable is not None and not unreadable.can_trust:
-                if unreadable.reason in self._reported_reasons:  # it is the same for every host
-                    continue
-                self._reported_reasons.add(unreadable.reason)
-            self.prompt_for_key(key)
-            return
+        if all(host.link.problem or host.link.read_at is not None for host in self.app.cluster.view().hosts):
+            self.prompt_for_keys([key for key in keys if key.fingerprint not in self._prompted_fingerprints])
 
     def prompt_again(self) -> None:
         """Prompt for all undecided keys again."""
-        if self.app.cluster.unknown_host_keys():
-            self._prompted_fingerprints.clear()
-            self._reported_reasons.clear()
-            self.prompt_if_due()
+        if keys := self.app.cluster.unknown_host_keys():
+            self.prompt_for_keys(keys)
         else:
             self.app.notify("There are no unknown SSH host keys.", timeout=4, markup=False)
 
-    def prompt_for_key(self, key: HostKeyUnknown) -> None:
+    def prompt_for_keys(self, keys: Sequence[HostKeyUnknown]) -> None:
         from etcdtui.ui.dialogs.host_key import HostKeyScreen
 
         def handle_answer(is_trusted: bool | None) -> None:
             if is_trusted:
-                self._trust_key(key)
+                self._trust_keys(offered)
 
-        self._prompted_fingerprints.add(key.fingerprint)
-        unreadable = _get_unreadable(key)
-        if unreadable is None or unreadable.can_trust:
-            self.app.push_screen(HostKeyScreen(key, unreadable.reason if unreadable else ""), handle_answer)
-        else:  # a trusted key would not be found again
-            self.app.show_error(unreadable)
+        self._prompted_fingerprints.update(key.fingerprint for key in keys)
+        unreadable = list(filter(None, map(_get_unreadable, keys)))
+        refused = [key for key in unreadable if not key.can_trust]  # a trusted key would not be found again
+        offered = sorted((key for key in keys if key not in refused), key=lambda key: (key.host, key.port))
+        if offered:
+            reason = next((key.reason for key in unreadable if key.can_trust), "")
+            self.app.push_screen(HostKeyScreen(offered, reason), handle_answer)
+        else:
+            self.app.show_error(refused[0])
 
-    def _trust_key(self, key: HostKeyUnknown) -> None:
+    def _trust_keys(self, keys: Sequence[HostKeyUnknown]) -> None:
         cluster = self.app.cluster
-        run_in_background(
-            self.app,
-            lambda: cluster.trust(key),
-            lambda _: cluster.refresh(),
-            self.app.show_error,
-            name="trust",
-        )
+
+        def trust_all() -> None:
+            for key in {key.line: key for key in keys}.values():  # hosts may share a jump host
+                cluster.trust(key)
+
+        run_in_background(self.app, trust_all, lambda _: cluster.refresh(), self.app.show_error, name="trust")
