@@ -57,6 +57,7 @@ class Refusal(PublicCode):
     OPERATOR_LAGGING = "operator-lagging", "an operator is unavailable or has not caught up"
     NO_ACCESS = "no-access", "the login lacks a permission or a way to reach etcd"
     DATA_MISSING = "data-missing", "the data or object that is needed was not found"
+    IMAGE_MISSING = "image-missing", "a host lacks a container image that the procedure needs"
     NAMESPACE_TERMINATING = "namespace-terminating", "the namespace is still being deleted"
     ALL_REFUSED = "all-refused", "the API refused every object of a recovery"
     SERVER_REQUIRED = "server-required", "a server must be chosen for the new bare-metal node"

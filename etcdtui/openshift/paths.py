@@ -65,6 +65,11 @@ class Layout:
         return f"{self.resolve(self.resources)}/kube-apiserver-certs/secrets/node-kubeconfigs"
 
     @property
+    def restore_pods(self) -> str:
+        """The directory of the manifests that the restore scripts install."""
+        return self.resolve(f"{self.host_certificates}/configmaps/restore-etcd-pod")
+
+    @property
     def etcd_env(self) -> str:
         return self.resolve(f"{self.etcd_scripts}/etcd.env")
 

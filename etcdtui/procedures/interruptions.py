@@ -28,7 +28,8 @@ from etcdtui.procedures.engine.jobs.unfinished_jobs import (
     parse_job,
 )
 from etcdtui.procedures.engine.locking.locks import release_leftover_locks
-from etcdtui.procedures.engine.procedure import WARNING_FACT, HostCommand, HostJob, Procedure, Step
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Procedure, Step
+from etcdtui.procedures.engine.session import make_state_event
 from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
@@ -324,15 +325,8 @@ class Interruptions:
         """
         run = self._journal.read_run(interruption.id)
         history = build_history(run.entries)
-        settled_steps: list[StepChanged] = []
-        for step in registry.rebuild_for_resume(run).steps:
-            step_history = history.get_step(step.key)
-            if step_history.is_settled and step_history.state:
-                warning = str(step_history.facts.get(WARNING_FACT, ""))
-                settled_steps.append(
-                    StepChanged(step.key, step_history.state, step_history.message, warning=warning)
-                )
-        return settled_steps
+        histories = {step.key: history.get_step(step.key) for step in registry.rebuild_for_resume(run).steps}
+        return [make_state_event(key, recorded) for key, recorded in histories.items() if recorded.is_settled]
 
     def abandon(self, interruption: Interruption, reason: str) -> None:
         """Abandon the run, and release its locks.

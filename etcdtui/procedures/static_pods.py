@@ -1,15 +1,16 @@
 """Stops and starts static pods after their manifests were moved, for restores, undos and repairs.
 
-A kubelet that has not reached the API since its start stops no pod, and starts no other pod of that name. One
-that has lost the API first tries for minutes to delete the old mirror pod. So containers are stopped through
-the runtime, and the kubelet is restarted, which does not affect running containers.
+A kubelet that has not reached the API since its start stops no pod, and starts no other pod of that name. So
+containers are stopped through the runtime, and such a kubelet is restarted, which does not affect running
+containers. Any other kubelet is quicker without a restart.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
+from itertools import starmap
 from typing import Final, TypeVar
 
 from etcdtui.advice_text import Advice, ShellCommand, attach_command
@@ -20,6 +21,7 @@ from etcdtui.openshift.host.static_pod_state import (
     MAX_GRACE_SECONDS,
     HostPods,
     StaticContainer,
+    build_registration_command,
     build_start_kubelet_command,
     build_state_command,
     build_stop_command,
@@ -30,21 +32,21 @@ from etcdtui.parallel import Failure, Value, call_for_each
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.procedure import ClusterAccess, Reporter, StepContext
+from etcdtui.procedures.engine.procedure import ClusterAccess, Reporter, StepContext, pass_with_warnings
 from etcdtui.procedures.host_query import query_host_state
 from etcdtui.remote.runner import CommandResult
 from etcdtui.text import format_count, join_with_and, sanitize
 
 QUERY_TIMEOUT = 30.0
 KUBELET_RESTART_TIMEOUT = 120.0
-# Without an API, a new kubelet starts its pods after about 22 s, or after a request of 34 s has timed out.
-KUBELET_START_SECONDS = 60.0
-MAX_KUBELET_RESTARTS = 2
+# A new kubelet starts its pods after about 22 s without an API, and after 120 s if an API server hangs.
+KUBELET_START_SECONDS = 135.0
+POD_START_SECONDS = 45.0  # for a kubelet that has reached the API; a request that hangs takes 34 s
 MAX_STOP_ROUNDS = 3  # the kubelet may have been starting a container as its manifest was moved
 CONTAINER_START_SECONDS = 5.0
 POLL_INTERVAL = 1.0
 MANUAL_STOP_ARGV: Final = ("sudo", "crictl", "stop", "--timeout=GRACE_PERIOD", "CONTAINER_ID")
-FOUND_STARTED_FACT: Final = "found_started"
+NOT_RESTARTED_FACT: Final = "found_started"
 _HOSTS_FACT: Final = "kubelet_hosts"
 
 T = TypeVar("T")
@@ -104,27 +106,41 @@ def stop_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarge
 @deferred_work
 def start_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarget]) -> CheckResult:
     """Restart each kubelet that is not starting its pods. The caller then waits until they work."""
-    restarted: list[PodTarget] = []
-    for _ in range(MAX_KUBELET_RESTARTS):
-        _wait_for_new_kubelets(context, report, targets, restarted)
-        if restarted and not _find_unstarted(context, targets):
-            break
-        report.check_before_change()
-        waiting = list(_find_unstarted(context, targets))  # the checks may have taken long
-        if not waiting:
-            break
-        result = _start_kubelets(context, waiting, running=True)
-        if not result.allowed:
-            return result
-        report.log(Advice(result.reason, "It usually starts the pods within 30 s."))
-        restarted += waiting
-    if restarted:
-        return CheckResult(
-            True, f"The kubelet on {_format_hosts(restarted)} was restarted.", _make_host_facts(restarted)
-        )
-    return CheckResult(
-        True, f"The kubelet on {_format_hosts(targets)} has started the pods.", {FOUND_STARTED_FACT: True}
+    started_at, restarted_at = context.runtime.monotonic(), dict[PodTarget, float]()
+    waiting = _find_unstarted(context, targets)
+    is_registered = _call_for_targets(context, partial(_is_kubelet_registered, context), waiting)
+
+    def needs_restart(target: PodTarget, state: HostPods) -> bool:
+        # A restart would make a new one begin again. An interrupted attempt or a reboot may have started it.
+        if target in restarted_at or state.has_new_kubelet(target.pods, KUBELET_START_SECONDS):
+            return False
+        is_overdue = context.runtime.monotonic() - started_at > POD_START_SECONDS
+        return is_overdue or state.is_kubelet_stopped or not is_registered.get(target)
+
+    def is_given_up(target: PodTarget) -> bool:
+        since = restarted_at.get(target, started_at + KUBELET_START_SECONDS)  # it may keep restarting itself
+        return context.runtime.monotonic() - since > KUBELET_START_SECONDS
+
+    if waiting:
+        report.log(f"Waiting for the kubelet on {_format_hosts(waiting)} to start the pods")
+    while not all(map(is_given_up, waiting)):
+        if any(starmap(needs_restart, waiting.items())) or report.cancelled.wait(POLL_INTERVAL):
+            report.check_before_change()
+            waiting = _find_unstarted(context, waiting)  # the checks may have taken long
+            if due := [target for target, state in waiting.items() if needs_restart(target, state)]:
+                result = start_kubelets(context, due, running=True)
+                if not result.allowed:
+                    return result
+                report.log(Advice(result.reason, "It first tries to reach the API, for 20 s to 2 min."))
+                restarted_at |= dict.fromkeys(due, context.runtime.monotonic())
+        waiting = _find_unstarted(context, waiting)
+    hosts = _format_hosts(restarted_at or targets)
+    result = pass_with_warnings(
+        f"The kubelet on {hosts} was {'restarted' if restarted_at else 'not restarted'}.",
+        f"The pods have not started on {_format_hosts(waiting)} yet." if waiting else "",
     )
+    facts = {**result.facts, **_make_host_facts(restarted_at), NOT_RESTARTED_FACT: not restarted_at}
+    return replace(result, facts=facts)
 
 
 @deferred_work
@@ -156,7 +172,7 @@ def start_stopped_kubelets(
     if not stopped:
         return CheckResult(True, "No kubelet is stopped.")
     report.check_before_change()
-    return _start_kubelets(context, stopped, running=False)
+    return start_kubelets(context, stopped, running=False)
 
 
 def list_kubelet_changes(history: StepHistory) -> list[StepChange]:
@@ -167,21 +183,14 @@ def _make_host_facts(targets: Iterable[PodTarget]) -> dict[str, list[str]]:
     return {_HOSTS_FACT: sorted({target.host for target in targets})}
 
 
-def _wait_for_new_kubelets(
-    context: StepContext, report: Reporter, targets: Sequence[PodTarget], restarted: Sequence[PodTarget]
-) -> None:
-    """A restart would make them begin again. An interrupted attempt or a reboot may have started them."""
-    deadline = context.runtime.monotonic() + KUBELET_START_SECONDS
-    while context.runtime.monotonic() < deadline:
-        is_starting = any(
-            target in restarted or state.has_new_kubelet(target.pods, KUBELET_START_SECONDS)
-            for target, state in _find_unstarted(context, targets).items()
-        )
-        if not is_starting or report.cancelled.wait(POLL_INTERVAL):
-            return
+def _is_kubelet_registered(context: StepContext, target: PodTarget) -> bool:
+    """Return whether its journal can be read, and shows no pending attempt to register its Node."""
+    command = build_registration_command(target.layout)
+    lines = query_host_state(context, target.host, command, timeout=QUERY_TIMEOUT)
+    return lines is not None and "unregistered" not in lines
 
 
-def _start_kubelets(context: StepContext, targets: Sequence[PodTarget], *, running: bool) -> CheckResult:
+def start_kubelets(context: StepContext, targets: Sequence[PodTarget], *, running: bool) -> CheckResult:
     commands = {target: build_start_kubelet_command(target.layout, running=running) for target in targets}
     for target, result in _run_commands(context, commands, KUBELET_RESTART_TIMEOUT).items():
         if not result.ok:

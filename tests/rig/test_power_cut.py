@@ -11,6 +11,11 @@ import pytest
 
 from etcdtui.config import clusters
 from etcdtui.config.selection import select_host
+from etcdtui.errors import NotAllowed
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.image_check import list_missing_images
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -19,8 +24,9 @@ from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.rig import nodes
 from tests.rig.administrator import log_in
 from tests.rig.driving import CONFIG, boot_nodes, run_as_root, wait_until
-from tests.rig.layout import NODES
+from tests.rig.layout import IMAGE, NODES, REGISTRY
 from tests.rig.orders import read_keys, read_keys_of_three_members, write_key
+from tests.rig.registry import run_registry
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 
@@ -68,6 +74,30 @@ def assert_only_the_last_writes_are_lost(age_by_key):
     print(f"Lost {len(lost)} of {len(keys)} acknowledged writes.")
     assert lost == keys[len(keys) - len(lost) :], "a later write was kept without an earlier one"
     assert all(age_by_key[key] < MAX_LOST_SECONDS for key in lost)
+
+
+def test_registry_that_is_down_is_named_and_its_return_heals_the_cluster_without_a_restore(tmp_path):
+    run_as_root(SURVIVOR, CRON_JOB)
+    key = wait_until(write_key)
+    nodes.cut_power(removes_images=True)
+    for node in NODES:
+        nodes.power_on(node)
+    script = "journalctl -u kubelet | grep CreatePodSandboxError.*openshift-etcd"
+    wait_until(lambda: all(run_as_root(node, script, check=False) for node in NODES))
+    with log_in_to_survivor(tmp_path) as user:
+        survey = user.operations.survey_for_restore()
+        assessment = assess_cluster(survey.view)
+        diagnoses = [assessment.get_diagnosis(row.member.id) for row in assessment.health.members]
+        assert [diagnosis.cause for diagnosis in diagnoses] == [Cause.IMAGE_MISSING] * 3
+        assert all(REGISTRY in diagnosis.summary for diagnosis in diagnoses)
+        for request in (RestoreRequest(survey), QuorumRequest(survey)):
+            with pytest.raises(NotAllowed, match=REGISTRY):
+                user.operations.plan(request)
+        query = (user.monitor.cluster, SURVIVOR.name, Layout(), [f"{Layout().restore_pods}/pod.yaml"])
+        assert list_missing_images(*query) == [IMAGE]
+        with run_registry():
+            assert key in read_keys_of_three_members()
+        assert list_missing_images(*query) == []
 
 
 def test_survivor_leads_to_three_members_and_loses_only_the_announced_last_writes(tmp_path):

@@ -55,7 +55,15 @@ def start_script():
 
 def start_etcdtui(source, data):
     """Return the process once its run has started. It ends with the rig at the latest."""
-    argv = [sys.executable, "-P", FILES / "restore_driver.py", CONFIG, UP / "state", RECOVERY.name, data]
+    argv = [
+        sys.executable,
+        "-P",
+        FILES / "restore_driver.py",
+        CONFIG,
+        UP / "state/etcdtui",
+        RECOVERY.name,
+        data,
+    ]
     program = subprocess.Popen(argv, env=os.environ | {"PYTHONPATH": source}, stdout=subprocess.PIPE)
     assert program.stdout.readline(), "etcdtui has made no plan"
     return program
@@ -78,6 +86,8 @@ def time_backup_restore(method):
 
 def time_survivor_restore(source):
     """Add up both outages."""
+    argv = [sys.executable, "-m", "etcdtui", "status", "--config", CONFIG, "--cluster", "ssh"]
+    subprocess.run(argv, cwd=source, stdout=subprocess.DEVNULL, check=False)  # it saves the hosts' addresses
     nodes.cut_power()
     for node in OTHERS:
         nodes.damage_database(node)

@@ -2,7 +2,10 @@
 
 import pytest
 
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.procedures.engine.finished_runs import read_finished_runs
 from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.reports.history.run_entries import list_run_entries
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, StepState
@@ -26,22 +29,20 @@ def cut_power(cluster, etcdtui):
 
 
 @pytest.mark.parametrize(
-    ("release", "make_plan", "restart_count"),
+    ("release", "make_plan"),
     [
-        ("4.19", Etcdtui.plan_quorum_restore, 2),
-        pytest.param("4.16", Etcdtui.plan_restore, 1, marks=CI),
-        pytest.param("4.19", Etcdtui.plan_restore, 1, marks=ALL),
-        pytest.param("4.16", Etcdtui.plan_quorum_restore, 1, marks=ALL),
+        ("4.19", Etcdtui.plan_quorum_restore),
+        pytest.param("4.16", Etcdtui.plan_restore, marks=CI),
+        pytest.param("4.19", Etcdtui.plan_restore, marks=ALL),
+        pytest.param("4.16", Etcdtui.plan_quorum_restore, marks=ALL),
     ],
 )
-def test_restore_reaches_the_api_with_one_kubelet_restart_for_each_pod(
-    simulate, release, make_plan, restart_count
-):
+def test_restore_reaches_the_api_with_one_kubelet_restart(simulate, release, make_plan):
     cluster, etcdtui = simulate(cut_power, release=release)
     etcdtui.run(make_plan(etcdtui, host=NODE_1), leave_after(step_keys.API_STARTED))
     assert etcdtui.user.questions[-1].step == step_keys.CONFIRMATION
     assert cluster.api.is_up and cluster.voting_hosts == [NODE_1]
-    assert len(cluster.list_changes("systemctl")) == restart_count
+    assert len(cluster.list_changes("systemctl")) == 1
 
 
 @CI
@@ -72,7 +73,7 @@ def test_stopped_kubelets_are_started_once_their_manifests_are_gone(simulate):
     etcdtui.wait(30)
     etcdtui.run(etcdtui.plan_quorum_restore(), leave_after(step_keys.API_STARTED))
     assert cluster.api.is_up and {host.kubelet for host in cluster.hosts.values()} == {"active"}
-    assert [change[1] for change in cluster.changes if change[0] == NODE_2][-4:] == [
+    assert [change[1] for change in cluster.changes if change[0] == NODE_2 and "kill" not in change][-4:] == [
         "mv",
         "systemctl",
         "crictl",
@@ -91,3 +92,22 @@ def test_manifest_of_another_revision_is_started_without_quorum(simulate):
     etcdtui.wait(30)
     assert etcdtui.run(etcdtui.plan(RepairRequest(0xA2))).ending is Ending.DONE
     assert cluster.voting_hosts == [NODE_1, NODE_2]
+
+
+@CI
+def test_result_and_record_of_a_quorum_restore_keep_the_discarded_entries_the_cause_and_the_outage(simulate):
+    cluster, etcdtui = simulate(cut_power, release="4.19")
+    cluster.hosts[NODE_1].discarded_entry_count = 2
+    assert "etcd discarded 2 entries" in etcdtui.complete(etcdtui.plan_quorum_restore()).message
+    (entry,) = list_run_entries((), read_finished_runs(etcdtui.monitor), cluster.now)
+    cause, outage = (detail.text for detail in entry.details)
+    assert "quorum was lost" in cause and "The API was back within" in outage
+
+
+@CI
+def test_unknown_host_keys_are_one_first_step_that_promises_nothing_about_the_data(simulate):
+    cluster, etcdtui = simulate(cut_power, release="4.19")
+    cluster.hosts[NODE_2].ssh_fault = cluster.hosts[NODE_3].ssh_fault = "unknown key"
+    first, *others = assess_cluster(etcdtui.wait(60)).next_steps
+    assert f"host keys of {NODE_2} and {NODE_3}" in first.message
+    assert not [step for step in others if "no data loss" in step.message]

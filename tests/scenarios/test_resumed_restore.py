@@ -66,7 +66,7 @@ def test_kubelet_is_restarted_unless_the_pod_starts_during_the_last_checks(simul
         etcdtui.runtime.sleep(delay)
 
     user = leave_after("etcd").at(step_keys.START_RESTORE_POD, StepState.RUNNING, delay_checks)
-    etcdtui.run(etcdtui.plan_restore(), user)
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1), user)
     assert bool(cluster.list_changes("kubelet.service")) is restarts
 
 

@@ -13,7 +13,9 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
+from etcdtui.procedures.engine.finished_runs import read_finished_runs
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.reports.history.run_entries import list_run_entries
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -208,3 +210,15 @@ def test_command_line_finishes_a_dead_run_and_is_refused_if_it_sees_none(simulat
     assert run_command(second, "") == 0 and "--take-over prod" in capsys.readouterr().err
     assert run_command(second) in (0, 1)  # steps that were not needed count as skipped
     assert cluster.voting_hosts == [NODE_1] and not cluster.lock_holders
+
+
+@ci
+def test_run_that_was_taken_over_is_dated_from_its_first_start(simulate):
+    cluster, owner = simulate(**OPTIONS)
+    first_start = pytest.approx(owner.journal.read_run(lose_restore(cluster, owner).id).started_at, abs=30)
+    colleague = arrive(simulate, cluster)
+    colleague.complete(plan := take_over(colleague))
+    (own,) = list_run_entries([colleague.journal.read_run(plan.id)], (), cluster.now)
+    (from_hosts,) = list_run_entries((), read_finished_runs(colleague.monitor), cluster.now)
+    assert own.start == from_hosts.start == first_start
+    assert colleague.plan(UndoRequest(plan.id)).decision.undo.started_at == first_start

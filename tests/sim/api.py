@@ -147,7 +147,11 @@ class ApiServers:
         started_before = self._scheduler.now() - START_SECONDS
         hosts = (host for host in self._hosts.values() if not (host.is_partitioned or host.api_fault))
         pods = (host.pods.get("kube-apiserver") for host in hosts)
-        return [pod for pod in pods if pod and pod.stops_at is None and pod.started_at <= started_before]
+        return [
+            pod
+            for pod in pods
+            if pod and pod.stops_at is None and pod.started_at <= started_before and not pod.needs_etcd
+        ]
 
     def has_lost_etcd(self, host):
         """Return whether the host's API server is listening, but cannot use etcd."""
@@ -161,6 +165,12 @@ class ApiServers:
     @property
     def has_backend_without_etcd(self):
         return self.is_ready_without_etcd and any(map(self.has_lost_etcd, self._hosts.values()))
+
+    @property
+    def holds_up_kubelets(self):
+        """Only a server that has had etcd goes on listening without it."""
+        is_balanced = self.is_ready_without_etcd and not (self.is_down or self.is_balancer_down)
+        return is_balanced and any(pod in self._caches for pod in self.list_pods())
 
     @property
     def is_up(self):

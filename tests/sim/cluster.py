@@ -136,8 +136,10 @@ class SimulatedCluster:
 
     def _step(self):
         is_api_up = self.api.is_up
+        does_api_hang = not is_api_up and self.api.holds_up_kubelets
         for host in self.hosts.values():
-            host.run_kubelet(is_api_up)
+            host.run_kubelet(is_api_up, does_api_hang)
+            host.run_api_server(self.etcd.quorum is not None)
         self.etcd.step()
         if self.etcd.quorum:
             self.last_agreed_state = self.etcd.quorum.state

@@ -16,6 +16,7 @@ SSH_ERRORS = {
     "silent": lambda name: errors.TimedOut(f"{name} does not answer on port 22."),
     "refused": lambda name: errors.ConnectionRefused(f"{name} refuses connections on port 22."),
     "login": lambda name: errors.AuthFailed(f"{name} refuses the key."),
+    "unknown key": lambda name: errors.HostKeyUnknown(name, 22, "ssh-ed25519", f"SHA256:{name}", name),
     "host key": lambda name: errors.HostKeyChanged(f"The host key of {name} has changed."),
 }
 

@@ -198,7 +198,7 @@ def print_restore_state(shell, data, moved_data, safety_copy, old_data, *rest):
     lines += [f"stray {name}" for name in shell.files.list_directory(data) if name != "member"]
     for keyword, candidates in (("manifest", paths[::2]), ("aside", paths[1::2])):
         lines += [f"{keyword} {path}" for path in candidates if path in shell.files]
-    if not shell.host.is_runtime_up:
+    if names == ("-",) or not shell.host.is_runtime_up:
         return _print_state(shell, [*lines, "no-runtime"])
     containers = shell.cluster.list_containers(shell.host)
     running = {name for name, namespace, _ in containers if namespace.startswith("openshift-")}

@@ -20,6 +20,11 @@ STOP_SECONDS = {
 }
 FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 10.0, 300.0
 KUBELET_START_SECONDS = 22.0  # without an API, it first tries twice to read its Node
+# While an API server without etcd answers at the API's address: both of those reads, and each attempt to
+# replace a mirror pod, which comes before each of the usual pod's three init containers and before etcd.
+HANGING_START_SECONDS, HANGING_WRITE_SECONDS, USUAL_POD_STAGES = 120.0, 34.0, 4
+BALANCER_CHECK_SECONDS = 15.0  # until the load balancer gives up a server that no longer listens
+API_SERVER_EXIT_SECONDS = 20.0  # if it starts without etcd
 SHORT_RUN_SECONDS = 60.0  # of an etcd that is stopped again and again
 KEPT_REVISIONS = 5
 GIB = 1 << 30
@@ -53,8 +58,9 @@ class EtcdContainer:
 @dataclass(eq=False)
 class Pod:
     manifest: Manifest
-    started_at: float
+    started_at: float  # in the future while the kubelet backs off
     stops_at: float | None = None
+    needs_etcd: bool = False  # an API server that was killed, and has not reached etcd since
 
 
 class Host:
@@ -83,7 +89,10 @@ class Host:
         self.kubelet_started_at, self.has_reached_api = self.booted_at, True
         self._pod_workers = {}  # the manifest for which this kubelet has started a pod of each name
         self._manifest_times = {}  # by pod: its manifest, and when that was first seen
+        self._api_backoff = self._api_hangs_until = 0.0
         # Faults
+        self.has_images = True  # if not, its registry is down too
+        self.discarded_entry_count = 0  # what the etcd of a quorum restore logs
         self.kubelet = "active"
         self.is_runtime_up = True
         self.is_partitioned = False  # from its peers and the API servers, but not from etcdtui
@@ -167,6 +176,34 @@ class Host:
         self.read_manifest_times()
         self.kubelet_started_at, self.has_reached_api = self._scheduler.now(), False
         self._pod_workers = {name: pod.manifest for name, pod in self.pods.items() if self._is_wanted(name)}
+        self._api_backoff = 0.0
+        if server := self.pods.get("kube-apiserver"):
+            server.started_at = min(server.started_at, self.kubelet_started_at + KUBELET_START_SECONDS)
+
+    def kill_api_server(self):
+        manifest, starts_at = self.pods["kube-apiserver"].manifest, self._scheduler.now() + self._api_backoff
+        self.pods["kube-apiserver"] = Pod(manifest, starts_at, needs_etcd=True)
+        self._api_backoff = min(max(FIRST_BACKOFF_SECONDS, 2 * self._api_backoff), MAX_BACKOFF_SECONDS)
+
+    def run_api_server(self, has_etcd):
+        server, now = self.pods.get("kube-apiserver"), self._scheduler.now()
+        if server is None or server.stops_at is not None or now < server.started_at:
+            return
+        if not server.needs_etcd:
+            if now > server.started_at + 2 * MAX_BACKOFF_SECONDS:
+                self._api_backoff = 0.0
+        elif not (self.can_start_pods and self.disk.free):
+            server.started_at = now + FIRST_BACKOFF_SECONDS
+        elif has_etcd:
+            server.needs_etcd = False
+        elif now >= server.started_at + API_SERVER_EXIT_SECONDS:
+            self.kill_api_server()
+
+    def _is_held_up_by_api(self, name):
+        manifest, written_at = self._manifest_times[name]
+        mounts_at = 0.0 if self.has_reached_api else self.kubelet_started_at + HANGING_START_SECONDS
+        stages = USUAL_POD_STAGES if name == "etcd" and not manifest.restore else 1
+        return self._scheduler.now() < max(mounts_at, written_at + stages * HANGING_WRITE_SECONDS)
 
     def read_manifest_times(self):
         known, now = self._manifest_times, self._scheduler.now()
@@ -200,11 +237,14 @@ class Host:
             self.etcd_installed_at = self._scheduler.now()
             self.files.update({path: Manifest(revision, kind) for kind, path in RESTORE_PODS.items()})
 
-    def run_kubelet(self, is_api_up):
+    def run_kubelet(self, is_api_up, does_api_hang):
         """Until it reaches the API, it stops no pod (deletePod) and frees no name (allowStaticPodStart)."""
         self.has_reached_api |= is_api_up and not self.is_partitioned
         self.read_manifest_times()
         now, can_start_pods = self._scheduler.now(), self.can_start_pods
+        if does_api_hang:
+            self._api_hangs_until = now + BALANCER_CHECK_SECONDS
+        does_api_hang = not is_api_up and now < self._api_hangs_until
         for name, path in MANIFESTS.items():
             pod, manifest = self.pods.get(name), self.files.get(path)
             if pod is None:
@@ -212,7 +252,14 @@ class Host:
                 if not self.has_reached_api:
                     is_name_taken = self._pod_workers.get(name, manifest) != manifest
                     is_waiting |= is_name_taken or now < self.kubelet_started_at + KUBELET_START_SECONDS
-                if manifest is not None and can_start_pods and not is_waiting and self.disk.free:
+                is_waiting |= manifest is not None and does_api_hang and self._is_held_up_by_api(name)
+                if (
+                    manifest is not None
+                    and can_start_pods
+                    and not is_waiting
+                    and self.disk.free
+                    and self.has_images
+                ):
                     self.start_pod(name, now)
             elif name == "etcd" and self.has_stray_etcd:
                 # Stopping the pod does not end it. The next one waits for the ports too.

@@ -9,7 +9,7 @@ from etcdtui.lab.object_store import MACHINES
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.invariants.observations import PortState
 from etcdtui.model.cluster.platform import Certificate, HostFacts
-from etcdtui.model.cluster.probes.host_evidence import DataMounts
+from etcdtui.model.cluster.probes.host_evidence import DataMounts, PullFailure
 from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     DataDirectoryInfo,
@@ -201,6 +201,10 @@ def collect_host_evidence(cluster, host):
         evidence = replace(evidence, manifest_age=cluster.now - host.etcd_installed_at)
     else:
         evidence = replace(evidence, manifest_age=None, is_manifest_edited=None)
+    if not host.has_images and "etcd" not in host.pods:
+        evidence = replace(
+            evidence, pull_failure=PullFailure(("registry.example.com",), "connection refused")
+        )
     if host.unmounted_files is not None:
         evidence = replace(evidence, mounts=DataMounts("/", missing_path=LAYOUT.data))
     return evidence if host.is_runtime_up else replace(evidence, runtime_state="inactive")

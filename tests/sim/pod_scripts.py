@@ -5,6 +5,7 @@ import hashlib
 from etcdtui.shell import load_script
 from tests.sim.files import MANIFESTS
 
+IMAGE = "registry.example.com/release@sha256:e7cd"
 GRACE_SECONDS = {"kube-apiserver": 135}
 
 
@@ -14,6 +15,8 @@ def _list_containers(shell, pod):
     for name in shell.cluster.list_etcd_containers(host) if pod == "etcd" else (pod,):
         created_at = host.etcd.started_at if name == "etcd" else host.pods[pod].started_at
         state = "RUNNING" if name != "etcd" or host.is_etcd_running else "EXITED"
+        if created_at > shell.cluster.now:
+            state, created_at = "EXITED", shell.cluster.now
         containers.append(
             (hashlib.sha256(f"{name} {created_at}".encode()).hexdigest(), name, state, created_at)
         )
@@ -44,7 +47,12 @@ def stop_containers(shell, *arguments):
         return shell.fail("connect: connection refused", 0)
     for name, pod in list(host.pods.items()):
         running = {container[0] for container in _list_containers(shell, name) if container[2] == "RUNNING"}
-        if running <= ids and not (name == "etcd" and host.has_stray_etcd):
+        if name == "kube-apiserver" and shell.files.get(MANIFESTS[name]) == pod.manifest:
+            if running & ids:
+                assert set(arguments[::2]) == {"0"}, "with a grace period, it would go on listening"
+                shell.record("crictl", "kill", name)
+                host.kill_api_server()
+        elif running <= ids and not (name == "etcd" and host.has_stray_etcd):
             # Only a replaced manifest brings another pod, as in a rollout.
             is_replaced = shell.files.get(MANIFESTS[name]) not in (None, pod.manifest)
             stops_member = name == "etcd" and host.is_etcd_running and not is_replaced
@@ -58,4 +66,24 @@ def stop_containers(shell, *arguments):
     return 0
 
 
-SCRIPTS = {load_script("pods/state"): print_state, load_script("pods/stop"): stop_containers}
+def print_registration(shell):
+    shell.print("state", "registered" if shell.host.has_reached_api else "unregistered", "end")
+
+
+def print_images(shell, _settings, *manifests):
+    shell.print("state", *(f"unknown {path}" for path in manifests if path not in shell.files))
+    state = "present" if shell.host.has_images else "missing"
+    return shell.print(f"{state if shell.host.is_runtime_up else 'unknown'} {IMAGE}", "end")
+
+
+def print_discarded_entries(shell):
+    shell.print("state", *filter(None, [shell.host.discarded_entry_count]), "end")
+
+
+SCRIPTS = {
+    load_script("pods/state"): print_state,
+    load_script("pods/stop"): stop_containers,
+    load_script("pods/registration"): print_registration,
+    load_script("pods/images"): print_images,
+    load_script("restore/discarded_entries"): print_discarded_entries,
+}

@@ -20,6 +20,7 @@ from tests.simulation.properties import Property
 class Effect(StrEnum):
     STOP_ETCD = "stopped etcd"
     STOP_POD = "stopped a static pod"
+    KILL_API_SERVER = "killed an API server"
     BLOCK_ETCD = "blocked etcd"
     START_ETCD = "started etcd"
     MOVE_DATA = "moved a member's data"
@@ -68,6 +69,8 @@ def classify_change(cluster, words, before):
             return Change(Effect.STOP_ETCD, host)
         case (host, "crictl", "stop") | (_, "etcdctl", "defrag", host):
             return Change(Effect.BLOCK_ETCD, host)
+        case (host, "crictl", "kill", "kube-apiserver"):
+            return Change(Effect.KILL_API_SERVER, host)
         case (host, "cluster-restore.sh" | "quorum-restore.sh"):
             return Change(Effect.RESTORE, host)
         case (_, "etcdctl", "member", "remove", member_id):
@@ -115,6 +118,8 @@ def find_unaccepted_cost(run, change, facts):
         return "although another member keeps being restarted" if is_needed else ""
     if change.effect is Effect.DISARM:
         return "although one was not NOSPACE" if facts.alarms - {"NOSPACE"} else ""
+    if change.effect is Effect.KILL_API_SERVER:
+        return "although etcd was working" if facts.serving else ""
     if change.effect not in DISRUPTS:
         return ""
     if run.is_restore:

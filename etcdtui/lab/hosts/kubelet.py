@@ -256,6 +256,8 @@ class Kubelet:
         if self._journal.is_unit_running:
             if not self._has_reached_api:
                 self._has_reached_api = self._has_api_served(time.monotonic() - self._unit_started_at)
+                if self._has_reached_api:
+                    self._journal.log("I", "Successfully registered node", node=self.node.name)
             self._remove_outdated_pods()
             self._start_wanted_pods()
         etcd = self._etcd
@@ -283,6 +285,7 @@ class Kubelet:
             self._used_names.clear()
             self._journal.record_unit_start()
             self._journal.log("I", "Watching for static pod manifests", path=paths.MANIFESTS_DIR)
+            self._journal.log("I", "Attempting to register node", node=self.node.name)
 
     def _format_pod_name(self, pod: ParsedStaticPod) -> str:
         """Return the name that a static pod has in the API."""

@@ -178,14 +178,16 @@ class Lock:
         break_note = (
             f" The previous lock was broken: {sanitize(self.break_reason)}." if self.break_reason else ""
         )
+        is_successor = get_first_run_id(self.run) != self.run  # its lock dates from the takeover
         if not self.is_interrupted and self.seconds_since_refresh <= LOCK_INACTIVE_SECONDS:
             waited = (
                 f" It has waited {format_duration(self.state_age)} for its user." if self.awaits_user else ""
             )
-            return f"{owner} is running {task}, started {format_duration(self.age)} ago.{waited}{break_note}"
+            start = f"{'taken over' if is_successor else 'started'} {format_duration(self.age)} ago"
+            return f"{owner} is running {task}, {start}.{waited}{break_note}"
         history = (
-            f"{owner} started {task} {format_duration(self.age)} ago and was last active "
-            f"{format_duration(self.seconds_since_refresh)} ago."
+            f"{owner} {'took over' if is_successor else 'started'} {task} {format_duration(self.age)} ago "
+            f"and was last active {format_duration(self.seconds_since_refresh)} ago."
         )
         end_note = f" It is no longer running: {sanitize(self.end_reason)}." if self.end_reason else ""
         return f"{history}{end_note}{break_note}"

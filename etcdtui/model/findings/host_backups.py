@@ -13,7 +13,7 @@ from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
 from etcdtui.model.cluster.storage.backup_inventory import describe_searched_directories, list_own_backups
-from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
+from etcdtui.model.cluster.unread_sources import SourceKind, find_running_lock, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
@@ -115,6 +115,8 @@ def advise_taking_backup(view: ClusterView, health: ClusterHealth) -> NextStep:
     # An alarm blocks writes, but not snapshots
     can_back_up = any(row.is_voting for row in health.members)
     goal = "back up now" if can_back_up else "back up as soon as a member is healthy"
+    if (lock := find_running_lock(view)) and lock.is_restore:
+        goal = f"back up once the {lock.noun} has finished"
     message = view.hints.format_instruction(WriteKey.BACKUP, goal, view.read_only)
     command = view.hints.format_command(WriteKey.BACKUP)
     if is_api_down_beside_etcd(view) and not view.read_only:

@@ -104,7 +104,10 @@ class SharedRun:
             return "Do not reboot other nodes."
         if len(self.held_nodes) == len(join_nodes(self.view)):
             return "Do not start etcd by hand, or reboot any node."
-        names = join_with_and([node.name or "the missing node" for node in self.held_nodes])
+        stopped_nodes = [node for node in self.held_nodes if not (node.row and node.row.is_running)]
+        if not stopped_nodes:
+            return "Do not restart etcd, or reboot any node."
+        names = join_with_and([node.name or "the missing node" for node in stopped_nodes])
         return f"Do not start etcd on {names} by hand, or reboot any node."
 
     def _holds_node(self, node: ClusterNode) -> bool:

@@ -13,6 +13,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
 
 KUBELET_UNIT: Final = "kubelet.service"
+API_SERVER: Final = "kube-apiserver"  # the pod, and its main container
 DEFAULT_GRACE_SECONDS: Final = 30  # Kubernetes' default
 MAX_GRACE_SECONDS: Final = 300  # the API server has up to 194
 
@@ -82,6 +83,14 @@ class HostPods:
             )
         ]
 
+    def find_running(self, pod: str) -> StaticContainer | None:
+        """Return the pod's main container, if that is running."""
+        return next((c for c in self.list_containers(pod) if c.name == pod and c.is_running), None)
+
+    def is_awaiting_container(self, pod: str) -> bool:
+        """Return whether the pod has its manifest, but the kubelet has yet to start its main container."""
+        return pod in self.manifest_times and not (self.find_running(pod) or self.has_exited(pod))
+
     def has_exited(self, pod: str) -> bool:
         """Return whether the main container has run and exited since the pod got its manifest."""
         since = self.manifest_times.get(pod, math.inf)
@@ -99,6 +108,10 @@ class HostPods:
 def build_state_command(layout: Layout, pods: Iterable[str]) -> tuple[str, ...]:
     manifests = (f"{layout.resolve(layout.manifests)}/{pod}-pod.yaml" for pod in pods)
     return (*layout.sudo, "sh", "-c", load_script("pods/state"), "etcdtui-pod-state", *manifests)
+
+
+def build_registration_command(layout: Layout) -> tuple[str, ...]:
+    return (*layout.sudo, "sh", "-c", load_script("pods/registration"), "etcdtui-kubelet-registration")
 
 
 def build_stop_command(layout: Layout, containers: Iterable[StaticContainer]) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ from etcdtui.local_files import TransferProgress
 from etcdtui.model.cluster.lock import LOCK_REFRESH_INTERVAL
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.events import Event, Output, Progress, StepChanged, UserAnswer
-from etcdtui.procedures.engine.history import RunHistory
+from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, WARNING_FACT, Gate, Step
 from etcdtui.procedures.journal.writer import RecordWriter
 from etcdtui.procedures.states import StepState, UserChoice
@@ -71,6 +71,19 @@ class CancelRequested(Exception):
     """A cancel was requested, and nothing is running that needs a confirmation before it is stopped."""
 
 
+def make_state_event(key: str, step_history: StepHistory) -> StepChanged:
+    facts = step_history.facts
+    return StepChanged(
+        key,
+        step_history.state or StepState.PENDING,
+        step_history.message,
+        not_needed=bool(facts.get("not_needed") or facts.get("not_repeated")),
+        declined=facts.get("declined") is True,
+        warning=str(facts.get(WARNING_FACT, "")),
+        already_done=facts.get(ALREADY_DONE_FACT) is True,
+    )
+
+
 class RunSession:
     """Connects one run to its record, its screen and the user's answers."""
 
@@ -123,17 +136,7 @@ class RunSession:
 
     def make_state_event(self, step: Step) -> StepChanged:
         """Return an event with the last recorded state of a step."""
-        step_history = self.history.get_step(step.key)
-        facts = step_history.facts
-        return StepChanged(
-            step.key,
-            step_history.state or StepState.PENDING,
-            step_history.message,
-            not_needed=bool(facts.get("not_needed") or facts.get("not_repeated")),
-            declined=facts.get("declined") is True,
-            warning=str(facts.get(WARNING_FACT, "")),
-            already_done=facts.get(ALREADY_DONE_FACT) is True,
-        )
+        return make_state_event(step.key, self.history.get_step(step.key))
 
     def send_event(self, event: Event) -> None:
         """Send an event to the screen. An error there must not end the procedure, so it is only logged."""

@@ -6,7 +6,7 @@ import fcntl
 import json
 import os
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -207,9 +207,19 @@ class RunRecord:
         return next((step for step in self.steps if step.key == key), PlannedStep(key, key) if key else None)
 
     @property
+    def first_started_at(self) -> float:
+        """When its first owner began. After a takeover, ``started_at`` is only the start of this record."""
+        return find_first_start(self.entries, self.started_at)
+
+    @property
     def updated_at(self) -> float:
         """The time of the last entry, in epoch seconds."""
         return self.entries[-1].at if self.entries else self.started_at
+
+
+def find_first_start(entries: Iterable[JournalEntry], recorded_start: float) -> float:
+    first_step_at = next((entry.at for entry in entries if entry.step and entry.at > 0), recorded_start)
+    return min(first_step_at, recorded_start)
 
 
 def read_record(path: Path) -> RunRecord | None:

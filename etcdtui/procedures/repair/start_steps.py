@@ -227,9 +227,8 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
         return (step,)
     pod_step = Step(
         key=POD_STEP_KEY,
-        title=f"Restart the kubelet on {decision.host}",
-        explanation="Without the API, it may not start the pod. Containers that are left of the former pod "
-        "are stopped first.",
+        title=f"Start etcd's pod on {decision.host}",
+        explanation="What is left of the former pod is stopped, and the kubelet is restarted if needed.",
         action=LocalWork(
             replace_pods([PodTarget(decision.host, decision.layout)]),
             build_start_kubelet_command(decision.layout, running=True),
@@ -239,7 +238,9 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
         goal=step.goal,
         estimate=30.0,
         changes=(
-            StepChange("its kubelet was restarted", host=decision.host, planned="etcd's pod is running"),
+            StepChange(
+                "its kubelet was restarted if needed", host=decision.host, planned="etcd's pod is running"
+            ),
         ),
         added_on_resume=True,
     )

@@ -17,7 +17,7 @@ from etcdtui.procedures.accept_steps import summarise_risks
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement, ReplacementCase
-from etcdtui.procedures.replace.providers import get_provider
+from etcdtui.procedures.replace.providers import KeptHostProvider, get_provider
 from etcdtui.procedures.replace.sole_backup import list_backup_risks, list_discarded_hosts
 from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
 from etcdtui.text import format_count, join_with_and, sanitize
@@ -30,6 +30,7 @@ _CAUSE_SUMMARIES = {
     ReplacementCase.UNSTARTED: "it never started",
     ReplacementCase.SUPERSEDED: "its host has another member",
 }
+USUAL_REPLACEMENT_MINUTES = 20  # with the real operator, whose rollouts take most of it
 _KEPT_SECRETS_SUMMARY = "kept: deleting them restarts all members, and not all are healthy"
 
 
@@ -49,12 +50,21 @@ def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
         ("Quorum", _summarize_quorum(view, decisions)),
         ("Size", _summarize_size(view, first)),
         *summarise_risks(replacement.accept),
-        ("Host", get_provider(first).summarize()),
+        ("Host", _summarize_host(first)),
         ("Address", _summarize_address(view, first)),
         ("Secrets", _KEPT_SECRETS_SUMMARY if first.platform.kept_secrets else ""),
         ("Backup", _summarize_backup(view, replacement)),
     )
     return tuple((label, text) for label, text in lines if text)
+
+
+def _summarize_host(decision: ReplaceDecision) -> str:
+    """Nothing says how long the platform needs to provide a new host."""
+    provider = get_provider(decision)
+    if not (decision.platform.operator and decision.needs_successor):
+        return provider.summarize()
+    is_usual = isinstance(provider, KeptHostProvider) and not decision.together
+    return f"{provider.summarize()}; allow {'about' if is_usual else 'over'} {USUAL_REPLACEMENT_MINUTES} min"
 
 
 def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:

@@ -33,7 +33,7 @@ from etcdtui.procedures.replace.steps import (
     rejoin_steps,
 )
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE
-from etcdtui.procedures.replace.steps.stop_etcd import make_leftover_data_step, make_stop_steps
+from etcdtui.procedures.replace.steps.stop_etcd import check_images, make_leftover_data_step, make_stop_steps
 from etcdtui.procedures.states import GateKind
 
 REMOVAL_VISIBLE_TIMEOUT = 30.0  # seconds until no remaining member lists the removed one
@@ -302,6 +302,7 @@ def _make_verify_down_step(decision: ReplaceDecision) -> Step:
     surplus_checks = (
         (checks.check_still_surplus(decision),) if decision.case is ReplacementCase.SURPLUS else ()
     )
+    image_checks = (check_images(decision),) if decision.stops_etcd and decision.needs_successor else ()
     return Step(
         key="right one",
         title=f"Verify that {decision.name} is down",
@@ -311,6 +312,7 @@ def _make_verify_down_step(decision: ReplaceDecision) -> Step:
             checks.check_member_down(decision),
             checks.check_removal_allowed(decision),
             *surplus_checks,
+            *image_checks,
         ),
         already_done=checks.check_member_removed(decision),
         skippable=False,

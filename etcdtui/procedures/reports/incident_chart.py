@@ -38,7 +38,7 @@ def draw_chart(
     lines += [draw_span(label, "━", start, end) for label, start, end in finding_spans]
     charted_runs = [run for run in runs if run.updated_at >= chart_start][:MAX_CHART_ROWS]
     for run in reversed(charted_runs):  # oldest first
-        lines.append(draw_span(f"▸ {run.title}", "▬", run.started_at, run.updated_at))
+        lines.append(draw_span(f"▸ {run.title}", "▬", run.first_started_at, run.updated_at))
     return lines
 
 

@@ -12,7 +12,7 @@ def list_procedure_marks(runs: Iterable[RunRecord]) -> list[LogEntry]:
     """Return a mark for each time that a run started, resumed or ended, oldest first."""
     moments = []
     for run in runs:
-        moments.append((run.started_at, f"started: {run.title}"))
+        moments.append((run.first_started_at, f"started: {run.title}"))
         for entry in run.entries:
             if entry.kind in ("resumed", "abandoned"):
                 moments.append((entry.at, f"{entry.kind}: {run.title}"))

@@ -76,7 +76,7 @@ def list_step_results(run: RunRecord) -> tuple[StepResult, ...]:
     history, seconds = build_history(run.entries), measure_step_seconds(run.entries)
     entries_by_step: dict[str, list[JournalEntry]] = {}
     start_times: dict[str, float] = {}
-    previous_time = run.started_at
+    previous_time = run.first_started_at
     for entry in run.entries:
         entries_by_step.setdefault(entry.step, []).append(entry)
         start_times.setdefault(entry.step, previous_time)  # a step's first entry follows its first check

@@ -61,7 +61,7 @@ def format_run_summary(run: RunRecord, cluster_width: int = 0) -> str:
     state = describe_run_state(run)
     reason = f"  “{sanitize(run.abandon_reason, 200)}”" if state == "abandoned" else ""
     return (
-        f"{_format_time(run.started_at, date=True)}  {state:<11}  "
+        f"{_format_time(run.first_started_at, date=True)}  {state:<11}  "
         f"{sanitize(run.cluster, 24):<{cluster_width}}  "
         f"{sanitize(run.title, 60)}  {run.id}{reason}"
     )

@@ -33,15 +33,31 @@ from etcdtui.procedures.restore.steps.checks.check_hosts import (
     check_no_new_host_fault,
     check_recovery_host_ready,
 )
+from etcdtui.procedures.restore.steps.checks.check_images import check_recovery_images
 from etcdtui.procedures.restore.steps.checks.larger_loss import check_loss_accepted, make_larger_loss_gate
 from etcdtui.procedures.restore.steps.pod_start import check_etcd_manifest_exists
 from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
 from etcdtui.procedures.restore.steps.run_script import check_restore_directory
-from etcdtui.procedures.restore.surveying.host_state import check_hosts_as_left, read_restore_host_state
+from etcdtui.procedures.restore.surveying.host_state import (
+    check_hosts_as_left,
+    read_host_states,
+    read_restore_host_state,
+)
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.procedures.restore.undo.undo_gate import make_undo_by_restore_gate
 from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.text import join_with_and, sanitize
+
+_POD_START_KEYS = frozenset(
+    {
+        step_keys.STOP_API_SERVERS,
+        step_keys.START_RESTORE_POD,
+        step_keys.STOP_RESTORE_POD,
+        step_keys.STOP_API_SERVERS_AGAIN,
+        step_keys.START_USUAL_POD,
+        step_keys.START_API_SERVER,
+    }
+)
 
 
 def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> Iterator[Condition]:
@@ -75,8 +91,12 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
     yield Condition("hosts as left", check_hosts_as_left(decision), stopping)
     yield Condition("data in place", _check_data_in_place(decision), frozenset({step_keys.CONFIRMATION}))
     yield Condition(
-        "no new host fault", check_no_new_host_fault(decision), frozenset({step_keys.CONFIRMATION})
+        "no new host fault",
+        check_no_new_host_fault(decision),
+        frozenset({step_keys.CONFIRMATION}),
+        progress="Checking each host for a fault that would keep etcd from starting",
     )
+    yield Condition("images", check_recovery_images(decision), frozenset({step_keys.CONFIRMATION}))
     # Later, the run's own copies take up the disk space that this asks for.
     etcd_stops = frozenset(step_keys.name_pod_stop(node.host) for node in decision.stopped_nodes)
     yield Condition("recovery host ready", check_recovery_host_ready(decision), etcd_stops)
@@ -93,9 +113,7 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
             "loss", check_loss_accepted(decision), frozenset({step_keys.SCRIPT}), reconfirm=reconfirm
         )
     after_script = select_steps(steps, after=step_keys.SCRIPT)
-    pod_starts = after_script.intersection(
-        (step_keys.START_RESTORE_POD, step_keys.STOP_RESTORE_POD, step_keys.START_USUAL_POD)
-    )
+    pod_starts = after_script & _POD_START_KEYS
     yield Condition("manifest in place", check_etcd_manifest_exists(decision), pod_starts)
     after_script -= pod_starts
     yield Condition("restored etcd runs", check_restored_etcd_runs(decision), after_script, may_recover=True)
@@ -116,7 +134,7 @@ def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> 
             f"Quorum has returned. {health.summary} Abandon this run, and plan again if it is still needed.",
         )
     # With etcd stopped on the query host, only the hosts themselves can tell.
-    states = [read_restore_host_state(decision, node, context) for node in decision.stopped_nodes]
+    states = [state for _, state in read_host_states(decision, decision.stopped_nodes, context)]
     running_count = sum("etcd" in state.running_containers or not state.runtime_responded for state in states)
     if 2 * running_count <= 1 + len(decision.others):
         return CheckResult(True, "etcd is running on too few hosts to have quorum.")
@@ -131,7 +149,7 @@ def _check_data_in_place(context: StepContext, decision: RestoreTargets) -> Chec
     """Check that nobody has cleared a host. A restore on one that is out of sight leaves no other trace."""
     if context.get_step_history(step_keys.SCRIPT).has_started:
         return CheckResult(True, "This run has moved the data itself.")
-    for node in decision.stopped_nodes:
+    for node, state in read_host_states(decision, decision.stopped_nodes, context, with_containers=False):
         # A resumed run may ask for its confirmation again after it has moved some data.
         moving_step = (
             step_keys.SAFETY_COPY if node is decision.recovery else step_keys.name_data_move(node.host)
@@ -139,7 +157,6 @@ def _check_data_in_place(context: StepContext, decision: RestoreTargets) -> Chec
         is_moved_by_run = context.get_step_history(moving_step).has_started
         if is_moved_by_run or node.host not in decision.hosts_with_data:
             continue
-        state = read_restore_host_state(decision, node, context)
         # While the manifest is there, etcd's pod may have archived the data by itself.
         if not state.has_data and node.get_manifest_path("etcd") not in state.manifests:
             return CheckResult(

@@ -473,7 +473,7 @@ class RestoreDecision(RestoreTargets):
     def description(self) -> str:
         if self.from_survivor:
             return _describe_quorum_restore(self)
-        return f"the restore of {self.backup.when}"
+        return f"the restore to {self.backup.when}"
 
     @property
     def file_sizes(self) -> tuple[int, int]:

@@ -140,7 +140,7 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
     newest = find_newest_restore_to_undo(all_runs)
     if newest is not None and newest.started_at > restore.started_at:
         raise NotAllowed(
-            f"“{sanitize(newest.title)}” ran later, {format_duration(now - newest.started_at)} ago, "
+            f"“{sanitize(newest.title)}” ran later, {format_duration(now - newest.first_started_at)} ago, "
             f"by {sanitize(str(newest.who))}.",
             f"{format_key(WriteKey.UNDO_RESTORE)} reverts the newest one.",
             code=Refusal.UNFINISHED_RUN,

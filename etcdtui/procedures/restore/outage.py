@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence, Set
+from collections.abc import Callable, Sequence, Set
 from typing import Final
 
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.procedures.engine.conditions import select_steps
-from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, Step, StepContext
+from etcdtui.procedures.engine.history import StepHistory
+from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, Step
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.source import RestoreSource
@@ -15,6 +20,17 @@ from etcdtui.procedures.restore.transfers import describe_unmeasured_transfer
 from etcdtui.text import format_duration
 
 API_SEEN_AT_FACT: Final = "seen_at"  # epoch seconds
+CAUSE_FACT: Final = "cause"  # of the first step: what was wrong with the cluster, for people
+
+
+def describe_cause(view: ClusterView) -> str:
+    """Describe the faults that a restore meets, or return "" if it meets none."""
+    assessment = assess_cluster(view)
+    diagnoses = filter(None, (assessment.get_diagnosis(row.member.id) for row in assessment.health.members))
+    faults = [diagnosis.summary for diagnosis in diagnoses if not has_trait(diagnosis.cause, Trait.DEPENDENT)]
+    if assessment.health.level is HealthLevel.NO_QUORUM:
+        faults.insert(0, "quorum was lost")
+    return "; ".join(faults)
 
 
 def describe_expected_outage(
@@ -35,12 +51,16 @@ def describe_expected_outage(
     )
 
 
-def describe_measured_outage(decision: RestoreTargets, context: StepContext) -> str:
+def describe_measured_outage(decision: RestoreTargets, get_history: Callable[[str], StepHistory]) -> str:
     """Return a sentence, or "" if the run has not watched it all. The API may have returned a bit earlier."""
-    first_step = context.get_step_history(_get_first_outage_key(decision))
-    started_at, ended_at = first_step.reached_at, context.get_fact(step_keys.API_STARTED, API_SEEN_AT_FACT)
+    first_step = get_history(_get_first_outage_key(decision))
+    started_at, ended_at = (
+        first_step.reached_at,
+        get_history(step_keys.API_STARTED).facts.get(API_SEEN_AT_FACT),
+    )
     was_stopped = all(
-        context.get_fact(step_keys.name_pod_stop(n.host), ALREADY_DONE_FACT) for n in decision.stopped_nodes
+        get_history(step_keys.name_pod_stop(n.host)).facts.get(ALREADY_DONE_FACT)
+        for n in decision.stopped_nodes
     )
     if (
         was_stopped

@@ -23,14 +23,12 @@ _PROGRESS_LINE_PATTERN = re.compile(
     r"static-pod-resources/\S+|\{.*\})\Z"
 )
 
-"""Key of the step that runs the script."""
-
-
 KNOWN_ERRORS = {
     "This script must be run as root": "sudo did not run it as root",
     "required dependencies not found": "etcd's static pod was never installed on this host",
     "Path to the directory containing backup files is required": "the backup directory does not exist",
     "Backup integrity verification failed": "the host's own check of the snapshot failed",
+    "cannot stat '/bin/etcdctl'": "it could not get its tools from etcd's image, which may have to be pulled",
     "Text file busy": "it could not update the host's etcdctl, because another program is running it",
     "is not empty, please review": "etcd's data directory contains other files, which block the restore",
     "failed to create restore pod yaml": "neither the backup nor the host has the restore pod's manifest",

@@ -38,8 +38,11 @@ from etcdtui.procedures.restore.steps.checks.final_checks import (
     make_final_check_steps,
 )
 from etcdtui.procedures.restore.steps.checks.larger_loss import ask_if_loss_grew
+from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
-from etcdtui.procedures.restore.steps.pod_start import make_pod_start_step
+from etcdtui.procedures.restore.steps.pod_start import (
+    make_pod_start_step,
+)
 from etcdtui.procedures.restore.steps.quorum_script import make_quorum_question, make_quorum_script_steps
 from etcdtui.procedures.restore.steps.raise_revision import make_read_caches_step
 from etcdtui.procedures.restore.steps.report import make_backup_and_report_steps
@@ -103,7 +106,12 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
         ),
         preparation,
         _make_stop_phase(decision, question),
-        assign_phase(f"Restore etcd on {recovery_host}", *script_steps, make_pod_start_step(decision)),
+        assign_phase(
+            f"Restore etcd on {recovery_host}",
+            *script_steps,
+            *make_api_server_steps(decision),
+            make_pod_start_step(decision),
+        ),
         assign_phase(BRING_UP_PHASE, *bring_up_steps, *make_ovn_restart_steps(decision)),
         assign_phase(format_redeploy_phase(decision), *rollout_steps),
         assign_phase(

@@ -11,7 +11,7 @@ export ETCDCTL_API=3
 try_tool() { tool=$1; timeout 15 "$tool" version 2>&1; }
 # As cluster-restore.sh does, take the tools out of etcd's image. That needs no running container.
 # shellcheck disable=SC2016 # bash expands them
-try_tool etcdutl >/dev/null || timeout 120 bash -e -c '. "$1"; . "$2"; dl_etcdctl' bash "$5" "$6" >&2
+try_tool etcdutl >/dev/null || download=$(timeout 120 bash -e -c '. "$1"; . "$2"; dl_etcdctl' bash "$5" "$6" 2>&1)
 exec 3>&1
 read_database() { head -c "$length" -- "$file" || echo unreadable >&3; }
 database=$(read_database | sum)
@@ -20,6 +20,7 @@ output=$(
   if try_tool etcdutl >/dev/null || try_tool etcdctl >/dev/null; then
     timeout "$3" "$tool" snapshot status "$file" -w json
   else
+    printf '%s\n' "${download-}" | sed -n "s/^Error: /etcd's image is not available: /p" | head -n 1
     echo "the tool does not start: $(try_tool "$(command -v etcdutl || echo etcdctl)" | head -n 1)"
     exit 127
   fi

@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2010
 # Arguments: data directory, moved data, safety copy, directory of the script's own copy, then pairs of
-# manifest and its target, "--", containers. Every output line starts with a keyword.
+# manifest and its target, "--", containers, or "-" to leave the runtime unread. Every output line starts with a
+# keyword.
 . ../common/begin.sh
 . ../common/mount.sh
 
@@ -18,6 +19,7 @@ while [ "$1" != -- ]; do
   shift 2
 done
 shift
+[ "$1" != - ] || { echo no-runtime; echo end; exit 0; }
 . ../common/runtime.sh
 
 # One call serves all names. Other pods may use the same ones, so the namespace must match too.

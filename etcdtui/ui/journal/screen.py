@@ -39,7 +39,7 @@ MIN_PREVIEW_ROWS = 14
 class JournalTable(SortableTable[JournalRow]):
     def __init__(self) -> None:
         columns: list[Column[JournalRow]] = [
-            Column("STARTED", _format_started_cell, lambda row: row.run.started_at, min_width=16),
+            Column("STARTED", _format_started_cell, lambda row: row.run.first_started_at, min_width=16),
             Column("STATUS", _format_status_cell, lambda row: row.label, min_width=13),
             Column(
                 "PROCEDURE",
@@ -51,7 +51,7 @@ class JournalTable(SortableTable[JournalRow]):
             Column(
                 "TOOK",
                 _format_duration_cell,
-                lambda row: row.run.updated_at - row.run.started_at,
+                lambda row: row.run.updated_at - row.run.first_started_at,
                 align_right=True,
                 drop_rank=2,
             ),
@@ -226,7 +226,7 @@ class JournalScreen(BasePage):
 
 
 def _format_started_cell(row: JournalRow) -> Span:
-    return time.strftime("%Y-%m-%d %H:%M", time.localtime(row.run.started_at)), Role.PLAIN
+    return time.strftime("%Y-%m-%d %H:%M", time.localtime(row.run.first_started_at)), Role.PLAIN
 
 
 def _format_status_cell(row: JournalRow) -> Span:
@@ -235,4 +235,4 @@ def _format_status_cell(row: JournalRow) -> Span:
 
 
 def _format_duration_cell(row: JournalRow) -> Span:
-    return format_duration(row.run.updated_at - row.run.started_at), Role.PLAIN
+    return format_duration(row.run.updated_at - row.run.first_started_at), Role.PLAIN

@@ -182,10 +182,11 @@ def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) ->
         was_needed = not all(run.records[step.key].already_done for step in phase.steps)
         return state.value if was_needed else f"{state.value}, already done"
     state_label = "" if state in {StepState.DONE, StepState.RUNNING, StepState.VERIFYING} else state.value
+    seconds = sum(run.get_working_seconds(step) for step in phase.steps)
     if state is StepState.WAITING:
         waiting_steps = (step for step in phase.steps if run.records[step.key].state is state)
-        return f"{state_label}  {format_duration(max(map(run.get_step_seconds, waiting_steps)))}"
-    seconds = sum(run.get_working_seconds(step) for step in phase.steps)
+        waiting = f"{state_label}  {format_duration(max(map(run.get_step_seconds, waiting_steps)))}"
+        return f"{format_elapsed(seconds)}, then {waiting}" if seconds >= 1 else waiting
     duration = format_elapsed(seconds) if seconds >= 1 or state in ACTIVE_STATES else ""
     done_count = sum(1 for step in phase.steps if run.records[step.key].state in COMPLETED_STATES)
     progress = (

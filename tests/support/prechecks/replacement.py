@@ -125,6 +125,10 @@ def link_failed_machine(situation):
     situation.cluster.store.patch(MACHINES, "by-hand", {"status": {"nodeRef": {"name": NODE_2}}})
 
 
+def delete_images(situation):
+    situation.hosts[NODE_3].has_images = False
+
+
 REMOVAL_BLOCKERS = (swap_cluster, answer_probe, make_read_only, fail_second_member)
 OTHER_MACHINE = (swap_machine, swap_machine_and_node)
 REMOVAL = {
@@ -144,6 +148,7 @@ LOST_MACHINE = WITH_OPERATOR | {
     "machine new": (swap_cluster, add_failed_machine),
 }
 CRASHING = WITH_OPERATOR | {
+    "right one": (*REMOVAL["right one"], delete_images),
     "redeploy": (fail_second_member,),
     "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE, lose_api),
     "aside": (
@@ -162,7 +167,7 @@ SURPLUS = REMOVAL | {
 }
 WITHOUT_OPERATOR = {
     "state": (make_read_only,),
-    "right one": (swap_cluster, answer_probe, make_read_only),
+    "right one": (swap_cluster, answer_probe, make_read_only, delete_images),
     "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host, move_data_back),
     "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE),
     "aside": CRASHING["aside"],

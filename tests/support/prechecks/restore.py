@@ -255,6 +255,10 @@ def boot_off_host_with_its_old_data(situation):
     situation.hosts[NODE_3].ssh_fault = ""
 
 
+def delete_images(situation):
+    situation.hosts[NODE_1].has_images = False
+
+
 OFF_HOST = (start_ssh_of_off_host, start_etcd_of_off_host)
 OTHER_HOST = (restart_etcd_of_other_host, create_data_on_other_host, disconnect_other_host)
 SAFETY_COPY = (delete_safety_copy, change_safety_copy, leave_stray_file, leave_data_of_earlier_restore)
@@ -262,9 +266,15 @@ INSTALLERS = (start_installer, start_installer_on_other_host)
 OTHER_PODS = (restart_api_server, restart_controller_manager, restart_scheduler)
 
 COMMON_FAULTS = {
-    "check": (disconnect_other_host, fill_disk, change_script),
+    "check": (disconnect_other_host, fill_disk, change_script, delete_images),
     "off *": OFF_HOST,
-    "begin": (regain_quorum, add_member_on_new_host, clear_other_host_by_hand, mask_kubelet_of_other_host),
+    "begin": (
+        regain_quorum,
+        add_member_on_new_host,
+        clear_other_host_by_hand,
+        mask_kubelet_of_other_host,
+        delete_images,
+    ),
     f"stop etcd {NODE_2}": (fill_disk,),
     "stop etcd *": (swap_machine, regain_quorum, start_installer),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_directory),
@@ -328,6 +338,7 @@ SECOND_RESTORE = ETCD_ONLY | {
         clear_other_host_by_hand,
         mask_kubelet_of_other_host,
         start_other_cluster,
+        delete_images,
     )
 }
 MOVE_BACK = {
@@ -356,6 +367,7 @@ def restore(cluster, etcdtui):
 
 def forget_manifest(user, cluster):
     """Some releases of the script do not start the other pods again."""
+    delay_restore_pod(user, cluster)
     user.at("restore", StepState.DONE, lambda: cluster.hosts[NODE_1].files.pop(MANIFESTS["kube-scheduler"]))
 
 
@@ -364,6 +376,7 @@ def delay_restore_pod(user, cluster):
 
 
 def delay_usual_pod(user, cluster):
+    delay_restore_pod(user, cluster)
     host = cluster.hosts[NODE_1]
     user.at("etcd", StepState.DONE, lambda: setattr(host, "kubelet_waits_until", cluster.now + 3600))
 
@@ -417,5 +430,5 @@ SCENARIOS = (
     Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}, delay_usual_pod, tier="ci"),
     Scenario(restore_quorum, SURVIVOR, {"release": "4.16", "size": 4}, forget_manifest, "ci"),
     Scenario(move_back, MOVE_BACK, {"size": 4}, tier="ci"),
-    Scenario(undo_by_restore, SECOND_RESTORE, {"release": "4.19", "size": 4}, tier="ci"),
+    Scenario(undo_by_restore, SECOND_RESTORE, {"release": "4.19", "size": 4}, delay_restore_pod, tier="ci"),
 )

@@ -21,6 +21,7 @@ from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
+from etcdtui.procedures.image_check import list_missing_images, require_images
 from etcdtui.procedures.move_aside import build_move_command, check_move_is_rename, describe_mounted_data
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision
@@ -57,6 +58,15 @@ def check_same_host(context: StepContext, decision: ReplaceDecision) -> CheckRes
         return check_host_identity(host, node, alias)(context)
     except Unreachable as exc:
         return _refuse_unreachable_host(decision, exc)
+
+
+@deferred
+def check_images(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """The restore pod has the images that the operator installs, even if etcd's manifest was edited."""
+    host, layout = decision.host, decision.layout
+    return require_images(
+        host, list_missing_images(context, host, layout, [f"{layout.restore_pods}/pod.yaml"])
+    )
 
 
 def _refuse_unreachable_host(decision: ReplaceDecision, error: Unreachable) -> CheckResult:

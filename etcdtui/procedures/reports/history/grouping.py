@@ -49,7 +49,7 @@ def group_entries(entries: tuple[HistoryEntry, ...]) -> tuple[HistoryEntry, ...]
         group.append(entry)
         if entry.expects:
             causes.append((entry, group))
-    lines = (replace(first, details=_sort(effects)) for first, *effects in groups)
+    lines = (replace(first, details=_sort([*first.details, *effects])) for first, *effects in groups)
     return _sort(_merge_repeats(lines))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import pairwise
@@ -15,16 +15,20 @@ from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS
 from etcdtui.model.findings.finding import Severity
 from etcdtui.procedures.engine.cluster_changes import changes_cluster, list_changed_hosts
 from etcdtui.procedures.engine.finished_runs import FinishedRun
-from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
 from etcdtui.procedures.engine.procedure import Procedure, describe_remaining_work
-from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord, find_first_start
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, build_from_parameters, rebuild_procedure
 from etcdtui.procedures.replace.decision import Replacement
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.procedures.reports.history.expectations import EFFECTS_BY_RUN_KIND
 from etcdtui.procedures.reports.run_steps import describe_incompleteness
+from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.outage import CAUSE_FACT, describe_measured_outage
+from etcdtui.procedures.restore.undo.undo_decision import UndoDecision
 from etcdtui.procedures.states import Ending
 from etcdtui.text import join_with_and
 
@@ -55,7 +59,7 @@ def _is_recent(kind: str, at: float, now: float) -> bool:
 def _convert_own_run(run: RunRecord) -> HistoryEntry:
     # Abandoning a run or tidying up after it may come days later.
     end = max((x.at for x in run.entries if x.kind == "finished" or x.step), default=run.started_at)
-    entry = HistoryEntry(run.started_at, end, run.title, key=run.id, rank=Rank.RUN)
+    entry = HistoryEntry(run.first_started_at, end, run.title, key=run.id, rank=Rank.RUN)
     if describe_incompleteness(run):
         entry = _mark_partly_done(entry, run.title)
     elif run.ending is Ending.DONE:
@@ -87,10 +91,11 @@ def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
         rank=Rank.RUN,
     )
     if record := unpack_record(run.record):
+        entry = replace(entry, start=find_first_start(record.entries, run.started_at))
         with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):
             procedure = build_from_parameters(run.kind, run.id, "cluster", record.parameters)
-            step_keys = [step.key for step in procedure.steps]
-            if describe_remaining_work(build_history(record.entries), step_keys, procedure.incomplete):
+            keys = [step.key for step in procedure.steps]
+            if describe_remaining_work(build_history(record.entries), keys, procedure.incomplete):
                 entry = _mark_partly_done(entry, run.title)
             entry = _add_changes(entry, procedure, record.entries, record.hosts)
     return _name_owner(entry, run.who)
@@ -125,8 +130,23 @@ def _add_changes(
         entry,
         nodes=tuple(hosts.get(host, ("", ""))[0] or host for host in changed_hosts),
         expects=EFFECTS_BY_RUN_KIND[procedure.kind],
+        details=tuple(_iter_outage_details(procedure, build_history(journal))),
         active_periods=(*periods, (start, entry.end)),
     )
+
+
+def _iter_outage_details(procedure: Procedure, history: RunHistory) -> Iterator[HistoryEntry]:
+    """The rollout after a restore deletes the logs, so only its record tells of the cause and the outage."""
+    decision = procedure.decision
+    restore = decision.second_restore if isinstance(decision, UndoDecision) else decision
+    if not isinstance(restore, RestoreTargets):
+        return
+    check = history.get_step(step_keys.CHECK_HOSTS)
+    if cause := check.facts.get(CAUSE_FACT):
+        yield HistoryEntry(check.reached_at, check.reached_at, f"Before the restore: {cause}", None)
+    if outage := describe_measured_outage(restore, history.get_step):
+        waited_at = history.get_step(step_keys.API_STARTED).reached_at
+        yield HistoryEntry(waited_at, waited_at, outage.rstrip("."), None)
 
 
 def _adds_successors(procedure: Procedure) -> bool:

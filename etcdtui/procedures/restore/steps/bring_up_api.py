@@ -22,7 +22,7 @@ from etcdtui.procedures.restore.steps.full_database import make_clear_nospace_st
 from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.pod_start import (
-    USUAL_START_SECONDS,
+    ESTIMATED_START_SECONDS,
     make_etcd_start_goal,
 )
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check, read_restore_host_state
@@ -62,7 +62,7 @@ def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
         explanation=f"It must be the only member and hold the keys of the {decision.source_noun}.",
         host=host,
         goal=make_etcd_start_goal(decision, check_backup_restored(decision)),
-        estimate=USUAL_START_SECONDS,
+        estimate=ESTIMATED_START_SECONDS,
         skippable=False,
     )
 
@@ -107,7 +107,7 @@ def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckRes
     try:
         nodes = context.get_api_client().get_list(NODES_PATH, (("limit", str(MIN_NODES_TO_SELECT)),))
     except Unreachable as error:
-        return CheckResult(False, describe_address_fault(decision, context) or str(error))
+        return CheckResult(False, describe_address_fault(decision, context) or error.message)
     except (AuthFailed, ConfigError) as error:
         message = _describe_login_failure(error, context.view().api_route)
         return CheckResult(False, message, {OBSTACLES_FACT: ["login"]})

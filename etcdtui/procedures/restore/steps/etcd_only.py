@@ -35,6 +35,7 @@ from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.api_address import make_check_address_step
+from etcdtui.procedures.restore.steps.api_backoff import make_end_backoff_step
 from etcdtui.procedures.restore.steps.bring_up_api import make_wait_for_api_step, make_wait_for_etcd_step
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.full_database import make_clear_nospace_step
@@ -59,7 +60,7 @@ MAX_REPORTED_OPERATORS = 4
 
 
 def make_etcd_and_api_steps(decision: RestoreDecision) -> tuple[Step, ...]:
-    """Return the steps that wait for etcd and the API, whose servers were never stopped."""
+    """Return the steps that wait for etcd and the API, whose manifests were never moved."""
     return (
         make_wait_for_etcd_step(decision),
         make_compare_keys_step(decision),
@@ -70,7 +71,8 @@ def make_etcd_and_api_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 def make_api_and_node_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     return (
         make_clear_nospace_step(decision),
-        make_wait_for_api_step(decision, "The API servers reconnect to etcd by themselves."),
+        make_end_backoff_step(decision),
+        make_wait_for_api_step(decision, "The API servers connect to etcd by themselves."),
         make_check_address_step(decision),
         *make_node_ready_steps(decision),
     )

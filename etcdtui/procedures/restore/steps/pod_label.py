@@ -34,7 +34,7 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the step that resets the label. A single node has no second member to restart."""
     if not decision.others:
         return ()
-    node, path = decision.recovery, _get_pod_path(decision)
+    node, path = decision.recovery, get_restore_pod_path(decision)
     script = ("sh", "-c", load_script("restore/set_pod_label"), "etcdtui-set-pod-label")
     step = Step(
         key=LABEL_STEP_KEY,
@@ -56,11 +56,11 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     return (step,)
 
 
-def _get_pod_path(decision: RestoreTargets) -> str:
+def get_restore_pod_path(decision: RestoreTargets) -> str:
     """Return the path of the manifest that the script copies."""
     layout = decision.recovery.layout
     name = "quorum-restore-pod.yaml" if decision.source is RestoreSource.MEMBER_IN_PLACE else "pod.yaml"
-    return layout.resolve(f"{layout.host_certificates}/configmaps/restore-etcd-pod/{name}")
+    return f"{layout.restore_pods}/{name}"
 
 
 @precheck(Refusal.FILE_CHANGED)
@@ -68,7 +68,7 @@ def check_pod_label(context: StepContext, decision: RestoreTargets) -> CheckResu
     """Check that the label is reset. An installer that has run since has written its own revision."""
     if not decision.others or context.get_fact(LABEL_STEP_KEY, "skipped"):
         return CheckResult(True, "The restore pod keeps its label.")
-    node, path = decision.recovery, _get_pod_path(decision)
+    node, path = decision.recovery, get_restore_pod_path(decision)
     argv = (*node.layout.sudo, "sh", "-c", load_script("restore/pod_label"), "etcdtui-pod-label", path)
     lines = query_host_state(context, node.host, argv, timeout=HOST_QUERY_TIMEOUT)
     if lines is None:

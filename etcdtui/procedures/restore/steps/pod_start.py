@@ -28,7 +28,7 @@ from etcdtui.procedures.restore.surveying.host_state import (
     read_restore_host_state,
 )
 from etcdtui.procedures.static_pods import (
-    FOUND_STARTED_FACT,
+    NOT_RESTARTED_FACT,
     PodTarget,
     check_pods_started,
     read_pods,
@@ -37,25 +37,28 @@ from etcdtui.procedures.static_pods import (
 
 ETCD_START_TIMEOUT = 300.0  # seconds
 USUAL_START_SECONDS = 60.0
+ESTIMATED_START_SECONDS = 30.0  # from the start of its pod until etcd answers
 
 
 def make_pod_start_step(decision: RestoreTargets, key: str = step_keys.START_RESTORE_POD) -> Step:
     node = decision.recovery
     targets = [PodTarget(node.host, node.layout, decision.pods_to_stop)]
-    change = StepChange("its kubelet was restarted", host=node.host, planned="the kubelet is restarted")
+    change = StepChange(
+        "its kubelet was restarted", host=node.host, planned="the kubelet is restarted if needed"
+    )
     return Step(
         key=key,
-        title=f"Restart the kubelet on {node.host}",
-        explanation="It would wait for the API, which is down, before it starts etcd's pod.",
+        title=f"Start etcd's pod on {node.host}",
+        explanation="The kubelet is restarted if it has never reached the API, or does not start the pod.",
         action=LocalWork(start_pods(targets), build_start_kubelet_command(node.layout, running=True)),
         host=node.host,
         skip_if=_check_restart_unneeded(targets[0]),
         prechecks=(make_host_identity_check(node),),
         polls=PollScope.NOTHING,
-        estimate=5.0,
+        estimate=25.0,
         changes=(change,),
         derive_changes=lambda history: (
-            replace(change, is_certain=history.succeeded and not history.facts.get(FOUND_STARTED_FACT)),
+            replace(change, is_certain=history.succeeded and not history.facts.get(NOT_RESTARTED_FACT)),
         ),
         added_on_resume=True,
     )
@@ -77,7 +80,7 @@ def _are_pods_started(context: StepContext, target: PodTarget) -> bool:
 def check_etcd_manifest_exists(context: StepContext, decision: RestoreTargets) -> CheckResult:
     node = decision.recovery
     path = node.get_manifest_path("etcd")
-    if path in read_restore_host_state(decision, node, context).manifests:
+    if path in read_restore_host_state(decision, node, context, with_containers=False).manifests:
         return CheckResult(True, f"{path} is on {node.host}.")
     return CheckResult(False, f"Somebody has moved {path} on {node.host} away. {advise_new_plan()}")
 

@@ -22,14 +22,20 @@ from etcdtui.procedures.restore.steps.checks.check_etcd import (
     make_start_facts,
     read_restored_status,
 )
+from etcdtui.procedures.restore.steps.checks.discarded_entries import (
+    DISCARDED_ENTRIES_FACT,
+    describe_discarded_entries,
+    read_discarded_count,
+)
 from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.failed_script import (
     check_restored_etcd_started,
     make_failure_diagnoser,
     report_state_after_cancel,
 )
+from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.pod_start import (
-    USUAL_START_SECONDS,
+    ESTIMATED_START_SECONDS,
     make_etcd_start_goal,
     make_pod_start_step,
 )
@@ -62,6 +68,7 @@ def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         make_safety_copy_step(decision),
         make_raise_raft_index_step(decision),
         _make_run_script_step(decision),
+        *make_api_server_steps(decision),
         make_pod_start_step(decision),
         _make_wait_for_etcd_step(decision),
         *make_usual_pod_steps(decision),
@@ -125,7 +132,7 @@ def _make_script_gate(decision: QuorumDecision, lost: str) -> Gate:
 def check_survivor_has_data(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the data directory exists. Without it, the pod would start an empty cluster."""
     recovery = decision.recovery
-    if not read_restore_host_state(decision, recovery, context).has_data:
+    if not read_restore_host_state(decision, recovery, context, with_containers=False).has_data:
         return CheckResult(
             False,
             f"{recovery.host} has no {recovery.member_directory}, so etcd would start empty. "
@@ -174,12 +181,14 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
                 f"{format_number(decision.planned_revision)}. This is not the same data.",
             )
         loss_message = f"Lost: {describe_accepted_loss(decision, context).rstrip('.')}."
+        discarded_count = read_discarded_count(context, decision.recovery)
         return CheckResult(
             True,
             f"etcd on {host} is healthy without the old members, "
             f"at revision {format_number(status.revision)} (before: "
-            f"{format_number(decision.planned_revision)}). {loss_message}",
-            make_start_facts(status),
+            f"{format_number(decision.planned_revision)}). {loss_message} "
+            f"{describe_discarded_entries(discarded_count)}".rstrip(),
+            {**make_start_facts(status), DISCARDED_ENTRIES_FACT: discarded_count},
         )
 
     return Step(
@@ -189,5 +198,5 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
         host=host,
         goal=make_etcd_start_goal(decision, check_etcd_has_data),
         skippable=False,
-        estimate=USUAL_START_SECONDS,
+        estimate=ESTIMATED_START_SECONDS,
     )

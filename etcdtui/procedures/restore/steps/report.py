@@ -130,7 +130,7 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
         lost_writes = "just before quorum was lost"
     owner_advice = f"Have application owners check what was written {lost_writes}. {saved_message}"
     message = f"{decision.cluster} {result}. {assess_cluster(view).health.summary}"
-    message = f"{message} {describe_measured_outage(decision, context)}".strip()
+    message = f"{message} {describe_measured_outage(decision, context.get_step_history)}".strip()
     advice = [owner_advice]
     directory = locate_local_backup(decision, context)
     if decision.makes_backup and directory.exists():
@@ -166,7 +166,7 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield f"- on {recovery.host}, using its own cluster-restore.sh"
     describe_loss = describe_accepted_loss if decision.source.is_survivor else describe_current_loss
     yield f"- lost: {describe_loss(decision, context)}"
-    if outage := describe_measured_outage(decision, context):
+    if outage := describe_measured_outage(decision, context.get_step_history):
         yield f"- {outage}"
     for risk in list_accepted_risks(decision, context):
         is_main = risk in decision.accept and risk not in decision.extra_risks

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
@@ -20,6 +21,7 @@ def make_save_resources_step(decision: RestoreTargets) -> Step:
         explanation="An undo needs them, and later rollouts delete them.",
         action=LocalWork(save_resources(decision), argv=_build_pack_command(decision)),
         host=host,
+        polls=PollScope.MEMBERS,
         estimate=2.0,
         changes=(StepChange(f"the static pods' files are in {decision.saved_resources}", host=host),),
         added_later=True,

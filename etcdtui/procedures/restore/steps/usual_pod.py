@@ -27,8 +27,9 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access, read_restored_status
+from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.pod_start import (
-    USUAL_START_SECONDS,
+    ESTIMATED_START_SECONDS,
     make_etcd_start_goal,
     make_pod_start_step,
 )
@@ -53,12 +54,13 @@ def make_usual_pod_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         host=host,
         skip_if=_check_nothing_to_wait_for,
         goal=goal,
-        estimate=USUAL_START_SECONDS,
+        estimate=ESTIMATED_START_SECONDS,
         added_on_resume=True,
     )
     return (
         _make_replace_step(decision),
         _make_stop_step(decision),
+        *make_api_server_steps(decision, step_keys.STOP_API_SERVERS_AGAIN, step_keys.START_USUAL_POD),
         make_pod_start_step(decision, step_keys.START_USUAL_POD),
         wait_step,
     )
@@ -81,7 +83,7 @@ def _make_replace_step(decision: QuorumDecision) -> Step:
     )
     return Step(
         key=step_keys.INSTALL_USUAL_POD,
-        title=f"Start etcd's usual pod on {host}",
+        title=f"Copy etcd's usual manifest on {host}",
         explanation="etcd and the API go down once more. The script's pod would drop all other members "
         "at every restart.",
         action=HostCommand((*layout.sudo, *script, *paths), repeatable=True),

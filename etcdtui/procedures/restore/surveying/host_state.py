@@ -53,9 +53,9 @@ class RestoreHostState:
 
 
 def read_restore_host_state(
-    decision: RestoreTargets, node: ControlPlaneNode, context: StepContext
+    decision: RestoreTargets, node: ControlPlaneNode, context: StepContext, *, with_containers: bool = True
 ) -> RestoreHostState:
-    """Query the host for its state.
+    """Query the host for its state. Listing the containers takes most of the time.
 
     Raises Unreachable and its subclasses, including when the response is incomplete.
     """
@@ -81,7 +81,7 @@ def read_restore_host_state(
         decision.moved_data,
         *manifest_path_pairs,
         "--",
-        *decision.waiting_pods,
+        *(decision.waiting_pods if with_containers else ("-",)),
     )
     lines = query_host_state(context, node.host, argv, timeout=HOST_QUERY_TIMEOUT)
     if lines is None:
@@ -105,12 +105,16 @@ def read_restore_host_state(
 
 
 def read_host_states(
-    decision: RestoreTargets, nodes: Sequence[ControlPlaneNode], context: StepContext
+    decision: RestoreTargets,
+    nodes: Sequence[ControlPlaneNode],
+    context: StepContext,
+    *,
+    with_containers: bool = True,
 ) -> list[tuple[ControlPlaneNode, RestoreHostState]]:
     """Query the hosts at the same time. Raises the error of the first one that fails."""
     outcomes = call_for_each(
         "reading a host",
-        lambda node: read_restore_host_state(decision, node, context),
+        lambda node: read_restore_host_state(decision, node, context, with_containers=with_containers),
         nodes,
         runtime=context.runtime,
     )
@@ -144,7 +148,7 @@ def check_manifest_moved(
     context: StepContext, decision: RestoreTargets, node: ControlPlaneNode, pod: str
 ) -> CheckResult:
     return _check_manifest_moved_in_state(
-        decision, node, pod, read_restore_host_state(decision, node, context)
+        decision, node, pod, read_restore_host_state(decision, node, context, with_containers=False)
     )
 
 
@@ -221,11 +225,11 @@ def check_hosts_as_left(
 
     A run that moves the data back itself turns ``with_data`` off.
     """
+    has_waited = context.get_step_history(step_keys.PODS_STOPPED).is_settled
     try:
-        states = read_host_states(decision, decision.stopped_nodes, context)
+        states = read_host_states(decision, decision.stopped_nodes, context, with_containers=has_waited)
     except Unreachable as error:
         return refuse_as_unknown(f"{error.message} {_LOST_HOST_ADVICE}")
-    has_waited = context.get_step_history(step_keys.PODS_STOPPED).is_settled
     check_pod = _check_pod_stopped_in_state if has_waited else _check_manifest_moved_in_state
     for node, state in states:
         verdicts = [
@@ -253,7 +257,7 @@ def check_hosts_as_left(
 def check_same_filesystem(
     context: StepContext, decision: RestoreTargets, node: ControlPlaneNode
 ) -> CheckResult:
-    state = read_restore_host_state(decision, node, context)
+    state = read_restore_host_state(decision, node, context, with_containers=False)
     moved_path = decision.get_moved_data_path(node)
     return check_move_is_rename(
         node.host,
@@ -266,7 +270,7 @@ def check_same_filesystem(
 def make_data_moved_check(decision: RestoreTargets, node: ControlPlaneNode) -> Check:
     """Return a check that the data is at its new location, or that there is no data."""
     return lambda context: _check_data_moved_in_state(
-        decision, node, read_restore_host_state(decision, node, context)
+        decision, node, read_restore_host_state(decision, node, context, with_containers=False)
     )
 
 

@@ -128,8 +128,8 @@ def _list_recorded_stamps(runs: Sequence[RunRecord]) -> set[str]:
 
 def _make_later_restore_error(run: RunRecord, now: float, evidence: str) -> NotAllowed:
     return NotAllowed(
-        f"“{sanitize(run.title)}” ran {format_duration(now - run.started_at)} ago, and was not the last "
-        f"restore or undo. {evidence}",
+        f"“{sanitize(run.title)}” ran {format_duration(now - run.first_started_at)} ago, and was not the "
+        f"last restore or undo. {evidence}",
         suggest_restoring_old_data(),
         code=Refusal.STATE_CHANGED,
     )

@@ -7,8 +7,7 @@ from dataclasses import replace
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.sources.unknown import get_seen
+from etcdtui.model.advice.full_disks import is_disk_full
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Step, StepContext
 from etcdtui.procedures.restore.undo.undo_files import MovedFiles
 from etcdtui.text import join_with_and
@@ -35,9 +34,3 @@ def name_full_disks(step: Step, files: MovedFiles) -> Step:
         return replace(result, reason=reason, facts=facts)
 
     return replace(step, goal=replace(goal, check=check))
-
-
-def is_disk_full(view: ClusterView, name: str) -> bool:
-    host = view.find_host(name)
-    facts = get_seen(view.observe_host(host), None) if host else None
-    return facts is not None and facts.data_disk is not None and facts.data_disk.is_full

@@ -181,7 +181,9 @@ def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferP
     decision = replace(decision, data_origin=require_restored_data(survey, run, restore, context.list_runs()))
     other_locations = _list_other_data_locations(context, run, restore, undo, earlier_undos)
     old_data = find_old_data(cluster, survey, restore, history, other_locations)
-    second_restore, reasons = decide_second_restore(context, survey, old_data, undo.since or run.started_at)
+    second_restore, reasons = decide_second_restore(
+        context, survey, old_data, undo.since or run.first_started_at
+    )
     second_restore = transfer_planner.add_transfers(second_restore, is_suspect=not old_data.had_quorum)
     procedure = build(procedure_id, run.cluster_label, replace(decision, second_restore=second_restore))
     warning = f"{procedure.warning} {warn_about_foreign_pods(survey, second_restore)}".strip()
@@ -206,8 +208,8 @@ def _make_undo_parameters(
     ]
     undo = UndoParameters(
         stamp=format_name_timestamp(context.now),
-        started_at=run.started_at,
-        owner=str(run.who),
+        started_at=run.first_started_at,
+        owner=f"another user, then {run.who}" if build_history(run.entries).predecessors else str(run.who),
         ran=script.has_started,
         was_restore_finished=run.ending is Ending.DONE and not any(map(has_changes_to_undo, earlier_undos)),
         since=max(script_start_times, default=0.0),

@@ -18,6 +18,7 @@ from etcdtui.guidance.current_hints import format_key, format_key_hint
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.full_disks import is_disk_full
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.member_state import MemberState
@@ -36,6 +37,7 @@ from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.phases import assign_phase
 from etcdtui.procedures.restore.steps.checks.final_checks import list_clients_to_restart
+from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.move_back import (
     check_manifest_usable,
     check_path_complete,
@@ -56,7 +58,6 @@ from etcdtui.procedures.restore.surveying.host_state import (
     make_host_identity_check,
     read_restore_host_state,
 )
-from etcdtui.procedures.restore.undo.full_disks import is_disk_full
 from etcdtui.procedures.restore.undo.undo_files import (
     MovedFiles,
     check_data_is_of_one_cluster,
@@ -73,7 +74,7 @@ from etcdtui.procedures.static_pods import (
 from etcdtui.text import join_with_and
 
 MOVE_RESTORED_DATA_REASON = "This makes way for the old data."
-OLD_CLUSTER_STEP_KEY = "quorum"
+POD_START_STEP_KEY, OLD_CLUSTER_STEP_KEY = "start pods", "quorum"
 ETCD_START_SECONDS = 120.0  # enough for the kubelet to restart it three times
 QUORUM_RETURN_TIMEOUT = 900.0  # seconds for etcd to regain its quorum, and its operator its lease
 
@@ -87,6 +88,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
         "The old data can be moved back only while etcd is stopped.",
         make_undo_gate(restore, outlook),
     )
+    api_server_steps = make_api_server_steps(targets, next_key=POD_START_STEP_KEY, starting_nodes=nodes)
     phases = (
         assign_phase(
             f"Stop {restore.cluster_label}",
@@ -108,6 +110,8 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
                 for node in nodes
                 for pod in restore.pods_to_stop
             ),
+            # If no quorum returns, the servers would only keep crashing, and lose their caches.
+            *(api_server_steps if restore.had_quorum or undo.has_quorum else ()),
             _make_pod_start_step(targets),
         ),
         assign_phase(
@@ -212,7 +216,7 @@ def _make_move_manifest_back_step(files: MovedFiles, node: ControlPlaneNode, pod
 def _make_pod_start_step(decision: RestoreTargets) -> Step:
     targets = list_pod_targets(decision)
     return Step(
-        key="start pods",
+        key=POD_START_STEP_KEY,
         title="Restart the kubelets that are waiting",
         explanation="Without the API, a kubelet may not start a pod whose manifest is back.",
         action=LocalWork(

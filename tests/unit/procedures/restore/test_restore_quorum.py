@@ -48,8 +48,8 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
     assert [k for k in list_step_keys(restore_plan) if not k.startswith(("stop", "aside"))] == [
         *("check", "no rollout", "begin", "resources", "label", "caches", "start kubelets"),
         *("safe", "raise", "restore"),
-        *("start restore pod", "etcd", "usual pod", "end restore pod"),
-        *("start usual pod", "usual etcd", "nospace", "api"),
+        *("end api servers", "start restore pod", "etcd", "usual pod", "end restore pod"),
+        *("end api servers again", "start usual pod", "usual etcd", "nospace", "start api server", "api"),
         *("api address", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
@@ -248,6 +248,7 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
     runner = FakeRunner("masternode2")
     monkeypatch.setattr(quorum_script, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
     runner.on("member", "list", out=format_member_list("masternode2"))
+    runner.on("etcdtui-discarded-entries", status=1)
     runner.on("etcdtui-pod-state", out="state\nkubelet active\nclock 5\nend\n")
     step = quorum_plan.build("q", "prod", decision, ()).get_step("etcd")
     assert step.goal is not None

@@ -5,12 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand
-from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.obstacles.obstacle import find_blocker
 from etcdtui.openshift.restore_scripts import HostReport, can_restore_quorum
+from etcdtui.parallel import Failure, call_for_each
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Step, StepContext
@@ -18,6 +19,8 @@ from etcdtui.procedures.obstacle_checks import probe_members
 from etcdtui.procedures.restore import host_choice, revision_bump, step_keys
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.host_obstacles import list_restore_obstacles
+from etcdtui.procedures.restore.outage import CAUSE_FACT, describe_cause
+from etcdtui.procedures.restore.steps.checks.check_images import check_all_images
 from etcdtui.procedures.restore.surveying.host_state import read_restore_host_state
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
 from etcdtui.procedures.restore.surveying.survey_data import find_member_on_host
@@ -31,7 +34,11 @@ def make_host_check_step(decision: RestoreTargets) -> Step:
         title="Check hosts and scripts",
         explanation=f"While the API is down, {hosts} must be reachable by SSH.",
         host=decision.recovery.host,
-        prechecks=(_check_hosts_reachable(decision), check_recovery_host_ready(decision)),
+        prechecks=(
+            _check_hosts_reachable(decision),
+            check_recovery_host_ready(decision),
+            check_all_images(decision),
+        ),
         skippable=False,
         estimate=5.0,
     )
@@ -40,15 +47,19 @@ def make_host_check_step(decision: RestoreTargets) -> Step:
 @precheck(Refusal.NO_HOST)
 def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> CheckResult:
     nodes = (decision.recovery, *decision.reachable_others)
-    for node in nodes:
-        try:
-            context.runner(node.host).run(("true",), timeout=host_choice.HOST_TIMEOUT)
-        except EtcdTuiError as exc:
+    outcomes = call_for_each(
+        "reaching a host",
+        lambda node: context.runner(node.host).run(("true",), timeout=host_choice.HOST_TIMEOUT),
+        nodes,
+        runtime=context.runtime,
+    )
+    for node, outcome in outcomes.items():
+        if isinstance(outcome, Failure):
             return CheckResult(
                 False,
                 Advice(
-                    f"{node.host} is unreachable by SSH: {exc.message}",
-                    exc.hint,
+                    f"{node.host} is unreachable by SSH: {outcome.error.message}",
+                    outcome.error.hint,
                     "Restore access, or plan again.",
                 ),
                 code=Refusal.NEEDS_SSH,
@@ -56,7 +67,7 @@ def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> Ch
     message = f"SSH works on {join_with_and([node.host for node in nodes])}."
     if unreachable_hosts := [node.host for node in decision.powered_off_others]:
         message += f" The plan leaves out {join_with_and(unreachable_hosts)}, which did not respond."
-    return CheckResult(True, message)
+    return CheckResult(True, message, {CAUSE_FACT: describe_cause(context.view())})
 
 
 @precheck(Refusal.STATE_CHANGED)

@@ -50,6 +50,10 @@ from etcdtui.procedures.restore.steps.api_address import list_address_tasks
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
 )
+from etcdtui.procedures.restore.steps.checks.discarded_entries import (
+    DISCARDED_ENTRIES_FACT,
+    describe_discarded_entries,
+)
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, make_test_watch_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_step
 from etcdtui.procedures.restore.steps.restart_ovn import was_ovn_restarted
@@ -284,7 +288,10 @@ def _report_watch_risk(context: StepContext, decision: RestoreTargets, *, ends_r
     if ends_run:  # No step follows, so lead with the result.
         health_message = assess_cluster(context.view()).health.summary
         message = f"{decision.cluster} continues with the data of {decision.recovery.host}. {health_message}"
-        message = f"{message} {describe_measured_outage(decision, context)}".strip()
+        discarded = describe_discarded_entries(
+            context.get_fact(step_keys.ETCD_STARTED, DISCARDED_ENTRIES_FACT)
+        )
+        message = Advice(message, describe_measured_outage(decision, context.get_step_history), discarded)
         return CheckResult(True, message, report_remaining_tasks(decision, context))
     return CheckResult(True, f"{watch_risk.summary}: {watch_risk.explanation}.")
 

@@ -1,0 +1,51 @@
+"""Hosts whose images were deleted after a power cut, and whose registry is down."""
+
+import pytest
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.restore import step_keys
+from tests.sim.cluster import NODE_1, NODE_2
+from tests.support.restore.simulated import ALL_NODES, back_up, leave_after
+
+pytestmark = pytest.mark.tier("ci")
+
+
+def test_failing_registry_is_the_first_step_and_its_return_heals_the_cluster(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    for host in cluster.hosts.values():
+        host.power_off()
+        host.has_images, host.etcd = False, None
+        host.power_on()
+    etcdtui.wait(120)
+    first_step = assess_cluster(etcdtui.operations.survey_for_restore().view).next_steps[0]
+    assert first_step.problem == Cause.IMAGE_MISSING and "A restore does not cure this" in first_step.message
+    with pytest.raises(NotAllowed, match=r"registry\.example\.com"):
+        etcdtui.plan_restore()
+    for host in cluster.hosts.values():
+        host.has_images = True
+    cluster.advance(120)
+    assert cluster.voting_hosts == ALL_NODES and not cluster.changes
+
+
+def test_restore_on_a_host_without_an_image_changes_nothing_and_names_the_pull(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    plan = etcdtui.plan_restore(host=NODE_1)
+    cluster.hosts[NODE_1].has_images = False
+    finished = etcdtui.run(plan)
+    assert finished.code is Refusal.IMAGE_MISSING and not cluster.changes
+    assert "sudo crictl pull registry.example.com/" in finished.message
+
+
+@pytest.mark.parametrize("is_checked", [True, False])
+def test_restore_goes_on_with_a_warning_if_images_are_unknown_or_missing_elsewhere(simulate, is_checked):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    cluster.hosts[NODE_2].has_images = False
+    if not is_checked:
+        cluster.command_failures["etcdtui-images"] = "sh: sed: not found"
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1), leave_after(step_keys.CONFIRMATION))
+    warning = next(e.warning for e in etcdtui.user.events if isinstance(e, StepChanged) and e.warning)
+    assert (f"{NODE_2} lacks 1 image" if is_checked else f"{NODE_1} could not all be checked") in warning
