@@ -112,7 +112,8 @@ def test_stopped_kubelet_logs_nothing_until_it_is_started(node, kubelet):
 def test_restart_of_the_unit_is_logged_as_a_stop_and_a_start(node):
     wait_for_entry(node, "Started")
     run_tool(node, "systemctl", "restart", "kubelet.service")
-    expected = ["Started", "Watching", "Stopped", "Started", "Watching"]
+    start = ["Started", "Watching", "Attempting", "Successfully"]
+    expected = [*start, "Stopped", *start]
     poll_until(lambda: [entry.kind.template.split()[0] for entry in read_entries(node)] == expected)
 
 
