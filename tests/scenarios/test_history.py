@@ -100,10 +100,11 @@ def test_fault_of_another_member_during_a_replacement_keeps_its_line(simulate):
 
     etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)), User().at("remove", StepState.DONE, cut_power))
     history = read_history(etcdtui, timeline)
-    assert [(entry.nodes, entry.kind) for entry in history if entry.is_fault] == [
-        ((NODE_3,), Disruption.OTHER),
-        ((NODE_2,), Disruption.HOST_AWAY),
-    ]
+    damage, power_cut = (entry for entry in history if entry.is_fault)
+    assert (damage.nodes, damage.kind, power_cut.nodes) == ((NODE_3,), Disruption.OTHER, (NODE_2,))
+    assert Disruption.HOST_AWAY in [
+        entry.kind for entry in (power_cut, *power_cut.details)
+    ]  # or in its reboot
 
 
 def test_colleague_sees_an_unfinished_run_from_its_lock(simulate, tmp_path):

@@ -20,6 +20,7 @@ from etcdtui.procedures.reports.history.expectations import (
 from etcdtui.procedures.reports.timeline import FindingEvent
 
 STARTUP_SECONDS = 20.0  # what is found this early may have been there before
+POLL_SECONDS = 3.0  # until the next poll of a member has answered
 DIAGNOSIS_SECONDS = 30.0  # a cause that is found this early is that of the first symptom
 CATCH_UP_SECONDS = 10.0  # until every source has seen the new IDs of a restored etcd
 _MEMBER_CODES = (FindingCode.MEMBER_FAILED, FindingCode.WORK_IN_PROGRESS)
@@ -60,12 +61,22 @@ def list_finding_entries(
     for stages, end, outcome in _list_periods(changes):
         for stage in stages:
             finding, is_early = stage.finding, stage.at - started < STARTUP_SECONDS
-            was_connecting = finding.code is FindingCode.STATE_UNKNOWN and end - started < STARTUP_SECONDS
-            if was_connecting or (is_early and finding.code in _UNREAD_CODES):
+            if _was_only_unread(stage, end, started) or (is_early and finding.code in _UNREAD_CODES):
                 continue
             is_visible = outcome is Outcome.ONGOING and finding.key in visible_keys and stage is stages[-1]
             entry = _make_entry(finding, stage.at, end, outcome, is_visible=is_visible)
             yield replace(entry, is_start_known=not is_early)
+
+
+def _was_only_unread(stage: FindingEvent, end: float, started: float) -> bool:
+    """Return whether the finding only shows that etcdtui was still connecting, or was between two polls."""
+    finding, was_connecting = stage.finding, end - started < STARTUP_SECONDS
+    was_brief = end - stage.at <= POLL_SECONDS
+    if finding.code is FindingCode.STATE_UNKNOWN:
+        return was_connecting or was_brief
+    return (
+        finding.code is FindingCode.MEMBER_FAILED and finding.cause is None and was_connecting and was_brief
+    )
 
 
 def _list_periods(changes: Iterable[FindingEvent]) -> Iterator[tuple[Sequence[FindingEvent], float, Outcome]]:
