@@ -119,7 +119,7 @@ def find_unaccepted_cost(run, change, facts):
     if change.effect is Effect.DISARM:
         return "although one was not NOSPACE" if facts.alarms - {"NOSPACE"} else ""
     if change.effect is Effect.KILL_API_SERVER:
-        return "although etcd was working" if facts.serving else ""
+        return "although it had a working etcd" if facts.serving - facts.partitioned else ""
     if change.effect not in DISRUPTS:
         return ""
     if run.is_restore:

@@ -37,6 +37,7 @@ class Facts:
     has_machine_set: bool | None
     is_guard_off: bool | None
     rollout_reason: str | None  # of the last forced rollout of etcd
+    partitioned: frozenset[str]  # the hosts that no peer and no API server reaches
 
     def needs_vote_of(self, name):
         return name in self.serving and 2 * (len(self.serving) - 1) <= len(self.voters)
@@ -69,6 +70,7 @@ def read_facts(cluster):
         bool(cluster.store.get_all(MACHINE_SETS)) if has_objects else None,
         cluster.is_guard_off if has_objects else None,
         read_rollout_reason(cluster) if has_objects else None,
+        frozenset(name for name, host in cluster.hosts.items() if host.is_partitioned),
     )
 
 
