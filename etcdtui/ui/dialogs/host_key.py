@@ -54,7 +54,7 @@ class HostKeyScreen(DebouncedDialog[bool]):
             (
                 (f"To add {'it' if is_single else 'them'} to {files}, type ", Role.PLAIN),
                 (CONFIRMATION_WORD, Role.KEY),
-                (". To decide later, use :trust.", Role.PLAIN),
+                (". Or use :trust later.", Role.PLAIN),
             ),
         ]
         yield Dialog(

@@ -102,6 +102,7 @@ def _explain_outage(outage: HistoryEntry, entries: Sequence[HistoryEntry]) -> Hi
         if abs(entry.start - outage.start) <= SAME_EVENT_SECONDS
         and abs(entry.end - outage.end) <= SAME_EVENT_SECONDS
         and _was_brief(outage)
+        and outage.is_start_known  # otherwise only its end was brief
     ]
     if any(entry.kind in (Disruption.STOP, Disruption.RESTART) for entry in simultaneous):
         return replace(outage, text="Quorum lost while a member restarted", key="outage by restart")
