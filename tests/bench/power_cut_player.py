@@ -7,6 +7,7 @@ import json
 import runpy
 import sys
 import time
+from contextlib import suppress
 from itertools import pairwise, takewhile
 from pathlib import Path
 from queue import SimpleQueue
@@ -68,5 +69,7 @@ def play_drill(config, make_app, **_):
 if __name__ == "__main__":
     result_file = Path(sys.argv[1])
     sys.argv[1:] = ["demo", "--drill", "power-cut"]
-    with mock.patch.object(drill_command, "open_dashboard", play_drill):
+    result_file.unlink(missing_ok=True)
+    # The drill exits with an error, because the run is left before its goal.
+    with mock.patch.object(drill_command, "open_dashboard", play_drill), suppress(SystemExit):
         runpy.run_module("etcdtui", run_name="__main__")
