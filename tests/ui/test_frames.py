@@ -71,9 +71,12 @@ async def test_finding_details_match_their_frame() -> None:
         assert_frame(driver.app, "finding-details-80x24")
 
 
-async def test_unknown_host_key_prompt_matches_its_frame() -> None:
-    key = HostKeyUnknown("192.168.50.10", 22, "ssh-ed25519", f"SHA256:{'k' * 43}", "line")
-    cluster = fakes.FakeCluster(fakes.make_unknown_key_view(key), keys=[key])
+async def test_prompt_for_five_unknown_host_keys_matches_its_frame() -> None:
+    keys = [
+        HostKeyUnknown(f"192.168.50.1{n}", 22, "ssh-ed25519", f"SHA256:{letter * 43}", "line")
+        for n, letter in enumerate("klmno")
+    ]
+    cluster = fakes.FakeCluster(fakes.make_unknown_key_view(keys[0]), keys=keys)
     async with drive_app(cluster=cluster) as driver:
         await driver.wait_for_screen("HostKeyScreen")
         assert_frame(driver.app, "host-key-80x24")

@@ -39,23 +39,25 @@ class HostKeyScreen(DebouncedDialog[bool]):
         if self._unread_reason:
             opening = f"{sanitize(self._unread_reason, 1000)} No other known_hosts file has {subject}."
         files = join_with_and(sorted({sanitize(key.file, 200) for key in self.keys}))
+        algorithms = sorted(set(map(_get_algorithm_name, self.keys)))
         lines: list[Line] = [
             plain_line(opening),
             (),
-            *(line for key in self.keys for line in _render_key(key)),
+            *(_render_key(key, with_type=len(algorithms) > 1) for key in self.keys),
             (),
             plain_line("On the host's console, this must print the same fingerprint:"),
             *(
                 (("  $ ", Role.MUTED), (f"ssh-keygen -lf /etc/ssh/ssh_host_{name}_key.pub", Role.STRONG))
-                for name in sorted(set(map(_get_algorithm_name, self.keys)))
+                for name in algorithms
             ),
             plain_line("If it differs, another machine is responding. Do not trust the key."),
             (),
             (
                 (f"To add {'it' if is_single else 'them'} to {files}, type ", Role.PLAIN),
                 (CONFIRMATION_WORD, Role.KEY),
-                (". Or use :trust later.", Role.PLAIN),
+                (".", Role.PLAIN),
             ),
+            plain_line("To decide later, press Escape, and use :trust."),
         ]
         yield Dialog(
             DialogBody(map(Paragraph, lines)),
@@ -92,11 +94,14 @@ class HostKeyScreen(DebouncedDialog[bool]):
         self.dismiss(trusted)
 
 
-def _render_key(key: HostKeyUnknown) -> tuple[Line, Line]:
-    host = sanitize(key.host, 200) if key.port == 22 else f"{sanitize(key.host, 200)}  port {key.port}"
+def _render_key(key: HostKeyUnknown, *, with_type: bool) -> Line:
+    """One line for each key, so that those of five hosts fit on the smallest screen."""
+    host = sanitize(key.host, 200) if key.port == 22 else f"{sanitize(key.host, 200)} port {key.port}"
+    key_type = f"  {sanitize(key.key_type, 60)}" if with_type else ""
     return (
-        ((host, Role.STRONG), (f"  {sanitize(key.key_type, 60)}", Role.MUTED)),
-        ((f"  {sanitize(key.fingerprint, 200)}", Role.STRONG),),
+        (f"{host}  ", Role.PLAIN),
+        (sanitize(key.fingerprint, 200), Role.STRONG),
+        (key_type, Role.MUTED),
     )
 
 
