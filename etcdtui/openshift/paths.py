@@ -70,6 +70,11 @@ class Layout:
         return self.resolve(f"{self.host_certificates}/configmaps/restore-etcd-pod")
 
     @property
+    def restore_pod(self) -> str:
+        """It has the images that the operator installs, even if etcd's own manifest was edited or moved."""
+        return f"{self.restore_pods}/pod.yaml"
+
+    @property
     def etcd_env(self) -> str:
         return self.resolve(f"{self.etcd_scripts}/etcd.env")
 

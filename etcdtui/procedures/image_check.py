@@ -33,7 +33,14 @@ def list_missing_images(
     return [] if images_by_state.keys() == {"present"} else None
 
 
-def describe_missing_images(host: str, images: Sequence[str]) -> str:
+def describe_image_risk(host: str, missing: Sequence[str] | None) -> str:
+    """Return a warning, or "" if the host was seen to have all images."""
+    if missing is None:
+        return f"The images on {host} could not all be checked. A missing one must be pulled first."
+    return f"{_describe_missing(host, missing)}, so a pod there must wait for the pull." if missing else ""
+
+
+def _describe_missing(host: str, images: Sequence[str]) -> str:
     registries = join_with_and(list_image_registries(images))
     return f"{host} lacks {format_count(len(images), 'image')} from {registries}"
 
@@ -41,15 +48,12 @@ def describe_missing_images(host: str, images: Sequence[str]) -> str:
 def require_images(host: str, missing: Sequence[str] | None) -> CheckResult:
     """Refuse if images are missing. A check that could not run only warns, so that it blocks no cure."""
     if missing is None:
-        return pass_with_warnings(
-            "",
-            f"The images on {host} could not all be checked. A missing one must be pulled first.",
-        )
+        return pass_with_warnings("", describe_image_risk(host, missing))
     if not missing:
         return CheckResult(True, f"{host} has the pods' images.")
     # Unlike podman under sudo, CRI-O has the cluster's proxy settings.
     message = Advice(
-        f"{describe_missing_images(host, missing)}, so its pods could not start.",
+        f"{_describe_missing(host, missing)}, so its pods could not start.",
         "If a pull fails, repair that registry or its mirror first. Run this there, then try again:",
         *(ShellCommand(f"sudo crictl pull {shlex.quote(image)}") for image in missing),
     )

@@ -88,12 +88,12 @@ def test_registry_that_is_down_is_named_and_its_return_heals_the_cluster_without
         survey = user.operations.survey_for_restore()
         assessment = assess_cluster(survey.view)
         diagnoses = [assessment.get_diagnosis(row.member.id) for row in assessment.health.members]
-        assert [diagnosis.cause for diagnosis in diagnoses] == [Cause.IMAGE_MISSING] * 3
+        assert [diagnosis.cause for diagnosis in diagnoses] == [Cause.IMAGE_PULL_FAILING] * 3
         assert all(REGISTRY in diagnosis.summary for diagnosis in diagnoses)
         for request in (RestoreRequest(survey), QuorumRequest(survey)):
             with pytest.raises(NotAllowed, match=REGISTRY):
                 user.operations.plan(request)
-        query = (user.monitor.cluster, SURVIVOR.name, Layout(), [f"{Layout().restore_pods}/pod.yaml"])
+        query = (user.monitor.cluster, SURVIVOR.name, Layout(), [Layout().restore_pod])
         assert list_missing_images(*query) == [IMAGE]
         with run_registry():
             assert key in read_keys_of_three_members()

@@ -8,6 +8,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_1, NODE_2
 from tests.support.restore.simulated import ALL_NODES, back_up, leave_after
 
@@ -22,7 +23,10 @@ def test_failing_registry_is_the_first_step_and_its_return_heals_the_cluster(sim
         host.power_on()
     etcdtui.wait(120)
     first_step = assess_cluster(etcdtui.operations.survey_for_restore().view).next_steps[0]
-    assert first_step.problem == Cause.IMAGE_MISSING and "A restore does not cure this" in first_step.message
+    assert (
+        first_step.problem == Cause.IMAGE_PULL_FAILING
+        and "A restore does not cure this" in first_step.message
+    )
     with pytest.raises(NotAllowed, match=r"registry\.example\.com"):
         etcdtui.plan_restore()
     for host in cluster.hosts.values():
@@ -38,6 +42,25 @@ def test_restore_on_a_host_without_an_image_changes_nothing_and_names_the_pull(s
     finished = etcdtui.run(plan)
     assert finished.code is Refusal.IMAGE_MISSING and not cluster.changes
     assert "sudo crictl pull registry.example.com/" in finished.message
+
+
+def test_resumed_restore_does_not_run_the_script_after_its_host_has_lost_the_images(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    etcdtui.run(plan := etcdtui.plan_restore(host=NODE_1), leave_after(step_keys.SAFETY_COPY))
+    cluster.hosts[NODE_1].has_images = False
+    etcdtui.resume(plan)
+    question = etcdtui.user.questions[-1]
+    assert question.step == step_keys.SCRIPT and "sudo crictl pull" in question.message
+    assert not cluster.list_changes("cluster-restore.sh")
+
+
+def test_undo_that_moves_files_back_names_a_host_without_images(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    etcdtui.run(plan := etcdtui.plan_restore(host=NODE_1), leave_after(step_keys.SAFETY_COPY))
+    cluster.hosts[NODE_2].has_images = False
+    etcdtui.run(etcdtui.plan(UndoRequest(plan.id, abandon=True)), leave_after(step_keys.CONFIRMATION))
+    warnings = [event.warning for event in etcdtui.user.events if isinstance(event, StepChanged)]
+    assert any(f"{NODE_2} lacks 1 image" in warning for warning in warnings)
 
 
 @pytest.mark.parametrize("is_checked", [True, False])

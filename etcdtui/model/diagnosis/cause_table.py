@@ -191,7 +191,7 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         wait_seconds=600.0,
         traits=Trait.CURE_LEAVES_ETCD | Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
     ),
-    "IMAGE_MISSING": CauseInfo(
+    "IMAGE_PULL_FAILING": CauseInfo(
         RecommendedAction.REPAIR,
         "Check the registry, its DNS, the proxy and the pull secret. A restore does not cure this",
         traits=Trait.CURE_LEAVES_ETCD | Trait.FAILS_ANY_DATA | Trait.BREAKS_NEW_MEMBER,

@@ -71,7 +71,7 @@ class Cause(PublicCode):
     KUBELET_FAILING = "kubelet-failing", "its kubelet cannot run"
     RUNTIME_DOWN = "runtime-down", "its container runtime is not working"
     BOOT_WAITING = "boot-waiting", "its host has not finished booting, as when it waits for an image"
-    IMAGE_MISSING = "image-pull-failing", "its host cannot pull the image that every pod needs"
+    IMAGE_PULL_FAILING = "image-pull-failing", "its host cannot pull the image that every pod needs"
     POD_BLOCKED = "pod-blocked", "etcd's pod cannot start, as when an init container fails"
     NOT_MOUNTED = "disk-not-mounted", "etcd's disk is not mounted, or a mount hides its data"
     WRONG_HOSTNAME = "wrong-host-name", "its host's name is not that of the node"

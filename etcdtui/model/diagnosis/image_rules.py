@@ -23,7 +23,7 @@ def diagnose_waiting_boot(evidence: Evidence) -> Diagnosis | None:
             Cause.BOOT_WAITING,
             f"{evidence.name}'s boot is waiting for an image from {join_with_and(failure.registries)}",
             (*_describe_failure(failure), waiting),
-            step=Cause.IMAGE_MISSING.info.step,
+            step=Cause.IMAGE_PULL_FAILING.info.step,
         )
     summary = f"{evidence.name}'s boot is waiting for {units}"
     reasons = (waiting, *make_rows("Last output", host.awaited_output))
@@ -39,7 +39,7 @@ def diagnose_failing_sandbox(evidence: Evidence) -> Diagnosis | None:
     if failure is None or evidence.is_responding or evidence.is_container_running or evidence.kubelet_problem:
         return None
     summary = f"{evidence.name} cannot pull its images from {join_with_and(failure.registries)}"
-    return Diagnosis(Cause.IMAGE_MISSING, summary, _describe_failure(failure), Confidence.CERTAIN)
+    return Diagnosis(Cause.IMAGE_PULL_FAILING, summary, _describe_failure(failure), Confidence.CERTAIN)
 
 
 def _describe_failure(failure: PullFailure) -> EvidenceRows:

@@ -75,7 +75,7 @@ _TOPICS_BY_CAUSE = {
     Cause.RESOURCE_LIMIT: (ReversibleCause.CONFIGURATION,),
     Cause.RUNTIME_DOWN: (ReversibleCause.RUNTIME,),
     Cause.BOOT_WAITING: (ReversibleCause.RUNTIME,),
-    Cause.IMAGE_MISSING: (ReversibleCause.RUNTIME,),
+    Cause.IMAGE_PULL_FAILING: (ReversibleCause.RUNTIME,),
     Cause.POD_BLOCKED: (ReversibleCause.RUNTIME, ReversibleCause.CONFIGURATION),
     Cause.KUBELET_FAILING: (ReversibleCause.CONFIGURATION,),
     Cause.MISCONFIGURED: (ReversibleCause.CONFIGURATION,),

@@ -38,11 +38,7 @@ from etcdtui.procedures.restore.steps.checks.larger_loss import check_loss_accep
 from etcdtui.procedures.restore.steps.pod_start import check_etcd_manifest_exists
 from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
 from etcdtui.procedures.restore.steps.run_script import check_restore_directory
-from etcdtui.procedures.restore.surveying.host_state import (
-    check_hosts_as_left,
-    read_host_states,
-    read_restore_host_state,
-)
+from etcdtui.procedures.restore.surveying.host_state import check_hosts_as_left, read_host_states
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.procedures.restore.undo.undo_gate import make_undo_by_restore_gate
 from etcdtui.remote.etcdctl_client import EtcdctlClient
@@ -96,7 +92,12 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
         frozenset({step_keys.CONFIRMATION}),
         progress="Checking each host for a fault that would keep etcd from starting",
     )
-    yield Condition("images", check_recovery_images(decision), frozenset({step_keys.CONFIRMATION}))
+    yield Condition(
+        "images",
+        check_recovery_images(decision),
+        frozenset({step_keys.CONFIRMATION, step_keys.SCRIPT}),  # another power cut may come between them
+        progress=f"Checking that {decision.recovery.host} has the pods' images",
+    )
     # Later, the run's own copies take up the disk space that this asks for.
     etcd_stops = frozenset(step_keys.name_pod_stop(node.host) for node in decision.stopped_nodes)
     yield Condition("recovery host ready", check_recovery_host_ready(decision), etcd_stops)
@@ -193,10 +194,12 @@ def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> 
     reachable_hosts = {
         host.name for host in view.hosts if is_host_reachable(host) and host.access_method.has_host_access
     }
-    for node in decision.others:
-        if node.host not in reachable_hosts or any(_is_member_on_node(member, node) for member in members):
-            continue
-        state = read_restore_host_state(decision, node, context)
+    outsiders = [
+        node
+        for node in decision.others
+        if node.host in reachable_hosts and not any(_is_member_on_node(member, node) for member in members)
+    ]
+    for node, state in read_host_states(decision, outsiders, context):
         if state.has_data and not state.runtime_responded:
             return refuse_as_unknown(
                 f"{node.host} has etcd data but is not a member, and its crictl is not responding. "

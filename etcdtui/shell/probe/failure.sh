@@ -26,9 +26,11 @@ read_journal() {
   printf '%s\n' "$lines" | awk -v count="$count" 'NR == 1 { first = $1 } NR == count { print first }' |
     say "$keyword-since"
 }
-# find_pull_error: prints the time and the error of the last failed pull. The digests would fill the line.
+# find_pull_error: prints the time and the error of the last failed pull, unless a download has begun since.
+# The digests would fill the line.
 find_pull_error() {
-  tr -d '\\' | sed 's/@\{0,1\}sha256:[0-9a-f]*//g' | awk '
+  sed 's/\\//g; s/@\{0,1\}sha256:[0-9a-f]*//g' | awk '
+    /Copying blob/ { last = "" }
     match($0, /initializing source docker:|failed to pull image|(copying|reading|parsing) .* docker:/) {
       last = $1 " " substr($0, RSTART)
     }
@@ -66,7 +68,12 @@ kubelet() {
       for (i = 1; i < NF - 3; i++) if ($i == "StartContainer" && $(i + 3) == "with") last[$(i + 2)] = $1 " " $(i + 4)
     }
     END { for (name in last) print name, last[name] }' | say start-failure
-  printf '%s\n' "$errors" | grep -a 'CreatePodSandboxError.*openshift-etcd/etcd-' | find_pull_error | say sandbox-pull
+  # Nothing is logged when that pull succeeds at last, and etcd's own image may then take minutes.
+  sandbox=$(printf '%s\n' "$errors" | grep -a 'CreatePodSandboxError.*openshift-etcd/etcd-' | tail -n 1)
+  image=$(printf '%s\n' "$sandbox" | tr -d '\\"' |
+    sed -nE 's#.*(source docker://|failed to pull image )([A-Za-z0-9][^ ]*): .*#\2#p')
+  { [ -n "$image" ] && timeout -k 1 "$limit" crictl inspecti "$image" >/dev/null 2>&1; } ||
+    printf '%s\n' "$sandbox" | find_pull_error | say sandbox-pull
   echo 'kubelet-status 0'
 }
 services() {

@@ -303,13 +303,26 @@ def test_sandbox_that_cannot_pull_its_image_names_the_registry_while_it_lasts(tm
 
 
 @needs_linux
+def test_pull_error_of_a_sandbox_is_over_once_the_host_has_that_image(tmp_path):
+    _, line = (CRIO_DATA / "kubelet-no-image.txt").read_text().split(" ", 1)
+    write_file(tmp_path / "journal", f"{time.time():.6f} {line}")
+    crictl = '[ "$*" = "inspecti registry.example.com/pod:1" ]'
+    assert (
+        collect_evidence(tmp_path, journalctl=f"cat {tmp_path}/journal", crictl=crictl).pull_failure is None
+    )
+
+
+@needs_linux
 def test_queued_runtime_names_the_unit_that_it_waits_for_and_its_registry(tmp_path):
     error = 'Error: initializing source docker://a.example/r@sha256:12: Get "https://b.example/v2/": EOF'
     write_file(tmp_path / "journal", f"{time.time():.6f} m bash[7]: {error}")
-    evidence = collect_evidence(
-        tmp_path,
-        systemctl=f"[ $1 = list-jobs ] && cat {CRIO_DATA}/list-jobs.txt",
-        journalctl=f"case $* in *nodeip*) cat {tmp_path}/journal;; esac",
-    )
+    stubs = {
+        "systemctl": f"[ $1 = list-jobs ] && cat {CRIO_DATA}/list-jobs.txt",
+        "journalctl": f"case $* in *nodeip*) cat {tmp_path}/journal;; esac",
+    }
+    evidence = collect_evidence(tmp_path, **stubs)
     assert evidence.awaited_units == ("nodeip-configuration.service",)
     assert evidence.pull_failure.registries == ("b.example",) and evidence.awaited_output.endswith("EOF")
+    with (tmp_path / "journal").open("a") as journal:
+        journal.write(f"\n{time.time():.6f} m bash[7]: Copying blob sha256:34\n")
+    assert collect_evidence(tmp_path, **stubs).pull_failure is None

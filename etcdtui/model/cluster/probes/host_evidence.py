@@ -79,13 +79,9 @@ class HostEvidence:
     # Whether the manifest differs from all revisions that the operator has installed on the host.
     is_manifest_edited: bool | None = None
     log_before_boot: tuple[HostMessage, ...] | None = None  # etcd's last warnings, and its last line
-    awaited_units: tuple[str, ...] | None = (
-        None  # those that are starting while the runtime's start is queued
-    )
+    awaited_units: tuple[str, ...] | None = None  # those that start while the runtime's start is queued
     awaited_output: str = ""  # their last line
-    pull_failure: PullFailure | None = (
-        None  # of those units, or of the sandbox of etcd's pod, if one was seen
-    )
+    pull_failure: PullFailure | None = None  # of those units or of etcd's sandbox, if one was seen
 
     def find_container(self, name: str) -> PodContainer | None:
         return next((container for container in self.containers or () if container.name == name), None)

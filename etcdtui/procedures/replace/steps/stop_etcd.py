@@ -62,11 +62,8 @@ def check_same_host(context: StepContext, decision: ReplaceDecision) -> CheckRes
 
 @deferred
 def check_images(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    """The restore pod has the images that the operator installs, even if etcd's manifest was edited."""
     host, layout = decision.host, decision.layout
-    return require_images(
-        host, list_missing_images(context, host, layout, [f"{layout.restore_pods}/pod.yaml"])
-    )
+    return require_images(host, list_missing_images(context, host, layout, [layout.restore_pod]))
 
 
 def _refuse_unreachable_host(decision: ReplaceDecision, error: Unreachable) -> CheckResult:

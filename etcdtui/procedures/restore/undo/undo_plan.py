@@ -209,7 +209,7 @@ def _make_undo_parameters(
     undo = UndoParameters(
         stamp=format_name_timestamp(context.now),
         started_at=run.first_started_at,
-        owner=f"another user, then {run.who}" if build_history(run.entries).predecessors else str(run.who),
+        owner=f"its first owner, then {run.who}" if build_history(run.entries).predecessors else str(run.who),
         ran=script.has_started,
         was_restore_finished=run.ending is Ending.DONE and not any(map(has_changes_to_undo, earlier_undos)),
         since=max(script_start_times, default=0.0),

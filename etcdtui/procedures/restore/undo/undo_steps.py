@@ -36,6 +36,7 @@ from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.phases import assign_phase
+from etcdtui.procedures.restore.steps.checks.check_images import warn_about_images
 from etcdtui.procedures.restore.steps.checks.final_checks import list_clients_to_restart
 from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.move_back import (
@@ -93,7 +94,11 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
         assign_phase(
             f"Stop {restore.cluster_label}",
             make_wait_for_rollout_step(targets),
-            replace(confirm_step, make_gate=make_current_undo_gate(restore, outlook)),
+            replace(
+                confirm_step,
+                make_gate=make_current_undo_gate(restore, outlook),
+                prechecks=(warn_about_images(targets),),
+            ),
             *make_stop_pods_steps(targets),
             make_stop_containers_step(targets, step_keys.name_data_move(restore.recovery.host)),
             *(make_move_data_step(targets, node, MOVE_RESTORED_DATA_REASON) for node in nodes),
@@ -217,8 +222,8 @@ def _make_pod_start_step(decision: RestoreTargets) -> Step:
     targets = list_pod_targets(decision)
     return Step(
         key=POD_START_STEP_KEY,
-        title="Restart the kubelets that are waiting",
-        explanation="Without the API, a kubelet may not start a pod whose manifest is back.",
+        title="Start the pods",
+        explanation="A kubelet is restarted if it has never reached the API, or does not start its pods.",
         action=LocalWork(
             start_pods(targets), build_start_kubelet_command(decision.recovery.layout, running=True)
         ),

@@ -21,7 +21,7 @@ from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.host_obstacles import list_restore_obstacles
 from etcdtui.procedures.restore.outage import CAUSE_FACT, describe_cause
 from etcdtui.procedures.restore.steps.checks.check_images import check_all_images
-from etcdtui.procedures.restore.surveying.host_state import read_restore_host_state
+from etcdtui.procedures.restore.surveying.host_state import read_host_states
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
 from etcdtui.procedures.restore.surveying.survey_data import find_member_on_host
 from etcdtui.text import join_with_and
@@ -130,11 +130,9 @@ def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> C
                 f"{name} could not be checked for faults. Nothing was stopped. Try again, or power it off "
                 "and plan again."
             )
-    for node in decision.stopped_nodes:  # a host without a member has no diagnosis
-        if (
-            node.host not in hosts.values()
-            and not read_restore_host_state(decision, node, context).runtime_responded
-        ):
+    undiagnosed = [node for node in decision.stopped_nodes if node.host not in hosts.values()]  # no member
+    for node, state in read_host_states(decision, undiagnosed, context):
+        if not state.runtime_responded:
             return CheckResult(
                 False,
                 Advice(
