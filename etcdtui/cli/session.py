@@ -168,7 +168,7 @@ def print_unread_sources(view: ClusterView, shown: str = "") -> None:
 
 
 def print_access_faults(view: ClusterView, shown: str = "") -> None:
-    """Print why hosts and stores cannot be reached, and the cure, unless the text ``shown`` has said so."""
+    """Print why hosts and stores cannot be reached, and the cure, unless the text ``shown`` includes that."""
     from etcdtui.model.cluster.access_advice import list_access_faults
 
     for fault in list_access_faults(view):

@@ -40,8 +40,8 @@ from etcdtui.text import format_count, join_with_and, sanitize
 QUERY_TIMEOUT = 30.0
 KUBELET_RESTART_TIMEOUT = 120.0
 # A new kubelet starts its pods after about 22 s without an API, and after 120 s if an API server hangs.
+# An older one then needs 34 s for each request, so an earlier restart would only delay it.
 KUBELET_START_SECONDS = 135.0
-POD_START_SECONDS = 45.0  # for a kubelet that has reached the API; a request that hangs takes 34 s
 MAX_STOP_ROUNDS = 3  # the kubelet may have been starting a container as its manifest was moved
 CONTAINER_START_SECONDS = 5.0
 POLL_INTERVAL = 1.0
@@ -114,7 +114,7 @@ def start_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarg
         # A restart would make a new one begin again. An interrupted attempt or a reboot may have started it.
         if target in restarted_at or state.has_new_kubelet(target.pods, KUBELET_START_SECONDS):
             return False
-        is_overdue = context.runtime.monotonic() - started_at > POD_START_SECONDS
+        is_overdue = context.runtime.monotonic() - started_at > KUBELET_START_SECONDS
         return is_overdue or state.is_kubelet_stopped or not is_registered.get(target)
 
     def is_given_up(target: PodTarget) -> bool:

@@ -61,6 +61,16 @@ def test_hanging_api_servers_are_stopped_and_a_registered_kubelet_is_not_restart
 
 
 @CI
+def test_hanging_api_server_of_the_only_host_is_stopped_before_each_pod_of_a_quorum_restore(simulate):
+    cluster, etcdtui = simulate(release="4.19")
+    for name in (NODE_2, NODE_3):
+        cluster.hosts[name].power_off()
+    etcdtui.wait(60)
+    etcdtui.run(etcdtui.plan_quorum_restore(), leave_after(step_keys.API_STARTED))
+    assert list_killed_hosts(cluster) == [NODE_1] * 2 and not cluster.list_changes("systemctl")
+
+
+@CI
 def test_api_returns_by_itself_if_the_run_dies_after_stopping_its_servers(simulate):
     cluster, etcdtui = simulate(back_up, release="4.19")
     etcdtui.run(etcdtui.plan_restore(host=NODE_1), User().kill_at(step_keys.STOP_API_SERVERS, StepState.DONE))

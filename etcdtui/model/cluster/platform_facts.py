@@ -96,7 +96,7 @@ class PartialLists:
 
 @dataclass(frozen=True, slots=True)
 class PlatformFacts:
-    """The parts of the API. None and an empty tuple mean that the API has said that there is nothing."""
+    """The parts of the API. None and an empty tuple mean that the API has reported that there is nothing."""
 
     nodes: tuple[NodeFacts, ...] | Unknown  # of the control plane
     other_nodes: tuple[NodeFacts, ...] | Unknown  # read together with those

@@ -174,7 +174,7 @@ def list_unhealthy_members(view: ClusterView) -> list[str]:
 
 
 def find_installation_time(view: ClusterView) -> float | None:
-    """Return when the cluster was installed, or None if the API has not said so."""
+    """Return when the cluster was installed, or None if the API has not reported it."""
     version = get_seen(view.last_platform.version, None)
     return version.installed if version else None
 

@@ -131,7 +131,7 @@ def _check_no_debug_pod(context: StepContext, host: str) -> CheckResult:
 
 @deferred_work
 def _skip_if_going_down(context: StepContext, report: Reporter, work: Work, host: str) -> CheckResult:
-    """The user was told that this node can reboot, so that must not fail the backup."""
+    """The result already allows this node to reboot, so that must not fail the backup."""
     is_unreachable = False
     try:
         result = work(context, report)

@@ -40,9 +40,7 @@ from etcdtui.procedures.restore.steps.checks.final_checks import (
 from etcdtui.procedures.restore.steps.checks.larger_loss import ask_if_loss_grew
 from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
-from etcdtui.procedures.restore.steps.pod_start import (
-    make_pod_start_step,
-)
+from etcdtui.procedures.restore.steps.pod_start import make_pod_start_step
 from etcdtui.procedures.restore.steps.quorum_script import make_quorum_question, make_quorum_script_steps
 from etcdtui.procedures.restore.steps.raise_revision import make_read_caches_step
 from etcdtui.procedures.restore.steps.report import make_backup_and_report_steps

@@ -20,7 +20,7 @@ from etcdtui.procedures.reports.history.expectations import (
 from etcdtui.procedures.reports.timeline import FindingEvent
 
 STARTUP_SECONDS = 20.0  # what is found this early may have been there before
-POLL_SECONDS = 3.0  # until the next poll of a member has answered
+MAX_POLL_GAP_SECONDS = 3.0  # until the next poll of a member has answered
 DIAGNOSIS_SECONDS = 30.0  # a cause that is found this early is that of the first symptom
 CATCH_UP_SECONDS = 10.0  # until every source has seen the new IDs of a restored etcd
 _MEMBER_CODES = (FindingCode.MEMBER_FAILED, FindingCode.WORK_IN_PROGRESS)
@@ -71,7 +71,7 @@ def list_finding_entries(
 def _was_only_unread(stage: FindingEvent, end: float, started: float) -> bool:
     """Return whether the finding only shows that etcdtui was still connecting, or was between two polls."""
     finding, was_connecting = stage.finding, end - started < STARTUP_SECONDS
-    was_brief = end - stage.at <= POLL_SECONDS
+    was_brief = end - stage.at <= MAX_POLL_GAP_SECONDS
     if finding.code is FindingCode.STATE_UNKNOWN:
         return was_connecting or was_brief
     return (

@@ -36,7 +36,7 @@ def make_end_backoff_step(decision: RestoreTargets) -> Step:
     argv = build_start_kubelet_command(node.layout, running=True)
     return Step(
         key=step_keys.START_API_SERVER,
-        title="Wait for an API server's start",
+        title="Wait for an API server to start",
         explanation="After failed starts, a kubelet waits up to 5 min. A restart of the kubelet ends that.",
         action=LocalWork(_end_backoff(decision), argv, is_fallback=True),
         host=node.host,
@@ -63,20 +63,19 @@ def _end_backoff(context: StepContext, report: Reporter, decision: RestoreTarget
     node, deadline = decision.recovery, context.runtime.monotonic() + MAX_BACKOFF_WAIT_SECONDS
     report.log("Waiting for a kubelet to start its API server again")
     while state := _find_backoff(context, decision):
-        is_due = context.runtime.monotonic() >= deadline and not state.has_new_kubelet(
-            (), KUBELET_START_SECONDS
-        )
-        if is_due or report.cancelled.wait(POLL_INTERVAL):
+        is_new = state.has_new_kubelet((), KUBELET_START_SECONDS)
+        if (context.runtime.monotonic() >= deadline and not is_new) or report.cancelled.wait(POLL_INTERVAL):
             report.check_before_change()
             if not (identity := make_host_identity_check(node)(context)).allowed:
                 return identity
-            return start_kubelets(context, [PodTarget(node.host, node.layout)], running=True)
+            if _find_backoff(context, decision):  # the checks may have taken long
+                return start_kubelets(context, [PodTarget(node.host, node.layout)], running=True)
     return CheckResult(True, "The kubelet did not have to be restarted.")
 
 
 def _find_backoff(context: StepContext, decision: RestoreTargets) -> HostPods | None:
-    """Return the recovery host's pods if its API server has exited, and none is seen to run elsewhere."""
-    targets = (PodTarget(node.host, node.layout, (API_SERVER,)) for node in decision.stopped_nodes)
+    """Return the recovery host's pods if etcd runs there, and no API server is seen to run anywhere."""
+    targets = (PodTarget(node.host, node.layout, ("etcd", API_SERVER)) for node in decision.stopped_nodes)
     outcomes = call_for_each(
         "reading a host", partial(read_pods, context), targets, QUERY_TIMEOUT, context.runtime
     )
@@ -86,4 +85,4 @@ def _find_backoff(context: StepContext, decision: RestoreTargets) -> HostPods | 
     if any(state.find_running(API_SERVER) for state in states.values()):
         return None
     own = states.get(decision.recovery.host)
-    return own if own and own.has_exited(API_SERVER) else None
+    return own if own and own.find_running("etcd") and own.has_exited(API_SERVER) else None

@@ -31,7 +31,7 @@ from etcdtui.procedures.static_pods import QUERY_TIMEOUT, PodTarget, read_pods
 from etcdtui.text import join_with_and
 
 MANUAL_STOP_ARGV: Final = ("sudo", "crictl", "stop", "--timeout=0", "CONTAINER_ID")
-READ_TIMEOUT = 10.0  # a host that is slower would cost more time than this step saves
+HOST_READ_TIMEOUT = 10.0  # a host that is slower would cost more time than this step saves
 
 
 def make_api_server_steps(
@@ -46,15 +46,14 @@ def make_api_server_steps(
     """
     if not decision.etcd_only:
         return ()
-    hosts = [node.host for node in decision.stopped_nodes]
     starting_hosts = [node.host for node in starting_nodes or (decision.recovery,)]
     step = Step(
         key=key,
         title="Stop the API servers that hang",
         explanation="Without etcd they serve nothing, and a kubelet would wait minutes for them. "
-        "They start again by themselves.",
-        action=LocalWork(_stop_hanging_servers(starting_hosts, hosts), MANUAL_STOP_ARGV),
-        skip_if=_check_none_hangs(starting_hosts, hosts, next_key),
+        "They get no grace period, and start again by themselves.",
+        action=LocalWork(_stop_hanging_servers(decision, starting_hosts), MANUAL_STOP_ARGV),
+        skip_if=_check_none_hangs(decision, starting_hosts, next_key),
         estimate=3.0,
         polls=PollScope.NOTHING,
         changes=(StepChange("API servers were restarted", planned="API servers without etcd are restarted"),),
@@ -66,23 +65,23 @@ def make_api_server_steps(
 
 @deferred
 def _check_none_hangs(
-    context: StepContext, starting_hosts: Sequence[str], hosts: Sequence[str], next_key: str
+    context: StepContext, decision: RestoreTargets, starting_hosts: Sequence[str], next_key: str
 ) -> CheckResult:
     # A run of an earlier etcdtui gets this step when it is resumed, even in the middle of its rollout.
     if any(context.get_step_history(key).is_settled for key in (next_key, step_keys.API_STARTED)):
         return CheckResult(True, "etcd's pod has already been started.")
-    if servers := _find_hanging_servers(context, starting_hosts, hosts):
+    if servers := _find_hanging_servers(context, decision, starting_hosts):
         return CheckResult(False, f"The API server on {join_with_and(sorted(servers))} has no etcd.")
     return CheckResult(True, "no API server was seen to hold up etcd's start.")
 
 
 @deferred_work
 def _stop_hanging_servers(
-    context: StepContext, report: Reporter, starting_hosts: Sequence[str], hosts: Sequence[str]
+    context: StepContext, report: Reporter, decision: RestoreTargets, starting_hosts: Sequence[str]
 ) -> CheckResult:
     """A failure only costs time, so it does not hold up the run."""
     report.check_before_change()
-    servers = _find_hanging_servers(context, starting_hosts, hosts)
+    servers = _find_hanging_servers(context, decision, starting_hosts)
     if not servers:
         return CheckResult(True, "No API server has to be stopped any more.")
 
@@ -101,7 +100,7 @@ def _stop_hanging_servers(
 
 
 def _find_hanging_servers(
-    context: StepContext, starting_hosts: Sequence[str], hosts: Sequence[str]
+    context: StepContext, decision: RestoreTargets, starting_hosts: Sequence[str]
 ) -> dict[str, StaticContainer]:
     """Return the server of each host, if it is seen to have no working etcd and is able to return."""
     view = context.view()
@@ -109,16 +108,17 @@ def _find_hanging_servers(
     outcomes = call_for_each(
         "reading a host",
         partial(_read_host, context),
-        (host for host in hosts if host not in unreachable),
-        READ_TIMEOUT,
+        (node.host for node in decision.stopped_nodes if node.host not in unreachable),
+        HOST_READ_TIMEOUT,
         context.runtime,
     )
     states = {host: outcome.value for host, outcome in outcomes.items() if isinstance(outcome, Value)}
     if not any(states[host].is_awaiting_container("etcd") for host in starting_hosts if host in states):
         return {}
+    hosts = [node.host for node in (decision.recovery, *decision.others)]  # one that was off may be back
     may_etcd_run = any(host not in states or states[host].find_running("etcd") for host in hosts)
-    health = assess_cluster(context.refresh_view(READ_TIMEOUT, PollScope.MEMBERS)).health
-    is_any_voting = any(row.is_voting for row in health.members)  # also on a host that the plan has left out
+    health = assess_cluster(context.refresh_view(HOST_READ_TIMEOUT, PollScope.MEMBERS)).health
+    is_any_voting = any(row.is_voting for row in health.members)
     if is_any_voting or (may_etcd_run and health.level is not HealthLevel.NO_QUORUM):
         return {}
     return {
