@@ -74,6 +74,13 @@ def lose_all_data():
     boot_nodes()
 
 
+def read_first_action(config):
+    """Return None while the advice is to wait, as it is until every etcd has tried to start."""
+    status = json.loads(run_etcdtui(None, "status", "--json", "--config", config, code=2))
+    action = status["next_steps"][0]["action"]
+    return None if action == "wait" else action
+
+
 def test_backup_in_s3_is_restored_from_a_new_workstation_after_all_data_is_lost(
     endpoint, tmp_path, monkeypatch
 ):
@@ -88,8 +95,7 @@ def test_backup_in_s3_is_restored_from_a_new_workstation_after_all_data_is_lost(
     home = tmp_path / "new"
     config = move_to_workstation(home, monkeypatch, endpoint, home / "known_hosts")
     with log_in(clusters.load_config(config).get_cluster(None), home / "dashboard") as user:
-        status = json.loads(run_etcdtui(None, "status", "--json", "--config", config, code=2))
-        assert status["next_steps"][0]["action"] == "restore"
+        assert wait_until(lambda: read_first_action(config)) == "restore"
         user.run(RestoreRequest(user.operations.survey_for_restore()))
     assert read_keys_of_three_members() == backed_up
     assert kubectl.get("configmap", "before-the-backup")

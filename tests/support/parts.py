@@ -47,7 +47,8 @@ PARTS = (
     Part("lab-repair", _in_live("repair", "replace", "maintenance", "topologies", "manual")),
     Part("lab-releases", _in_live("released")),
     Part("lab-other", ("live/",)),
-    Part("rig-restore", ("rig/test_whole_restore.py", "rig/test_worst_day.py")),
+    Part("rig-restore", ("rig/test_whole_restore.py",)),
+    Part("rig-worst-day", ("rig/test_worst_day.py",)),
     Part("rig-power-cut", ("rig/test_power_cut.py",)),
     Part("rig-other", ("rig/",)),
 )
