@@ -75,10 +75,8 @@ def lose_all_data():
 
 
 def read_first_action(config):
-    """Return None while the advice is to wait, as it is until every etcd has tried to start."""
     status = json.loads(run_etcdtui(None, "status", "--json", "--config", config, code=2))
-    action = status["next_steps"][0]["action"]
-    return None if action == "wait" else action
+    return status["next_steps"][0]["action"]
 
 
 def test_backup_in_s3_is_restored_from_a_new_workstation_after_all_data_is_lost(
@@ -95,7 +93,8 @@ def test_backup_in_s3_is_restored_from_a_new_workstation_after_all_data_is_lost(
     home = tmp_path / "new"
     config = move_to_workstation(home, monkeypatch, endpoint, home / "known_hosts")
     with log_in(clusters.load_config(config).get_cluster(None), home / "dashboard") as user:
-        assert wait_until(lambda: read_first_action(config)) == "restore"
+        # Until every etcd has tried to start and failed, the advice is to wait or to diagnose.
+        wait_until(lambda: read_first_action(config) == "restore")
         user.run(RestoreRequest(user.operations.survey_for_restore()))
     assert read_keys_of_three_members() == backed_up
     assert kubectl.get("configmap", "before-the-backup")
