@@ -62,7 +62,7 @@ def test_kubelet_is_restarted_unless_the_pod_starts_during_the_last_checks(simul
     host.kubelet_waits_until = cluster.now + 3600
 
     def delay_checks():
-        host.kubelet_waits_until = cluster.now + 100
+        host.kubelet_waits_until = cluster.now + 180
         etcdtui.runtime.sleep(delay)
 
     user = leave_after("etcd").at(step_keys.START_RESTORE_POD, StepState.RUNNING, delay_checks)

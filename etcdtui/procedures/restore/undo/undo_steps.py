@@ -97,7 +97,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
             replace(
                 confirm_step,
                 make_gate=make_current_undo_gate(restore, outlook),
-                prechecks=(warn_about_images(targets),),
+                goal=Goal(warn_about_images(targets), polls=PollScope.NOTHING),
             ),
             *make_stop_pods_steps(targets),
             make_stop_containers_step(targets, step_keys.name_data_move(restore.recovery.host)),
