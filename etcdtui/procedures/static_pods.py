@@ -104,7 +104,12 @@ def stop_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarge
 
 
 @deferred_work
-def start_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarget]) -> CheckResult:
+def start_pods(
+    context: StepContext,
+    report: Reporter,
+    targets: Sequence[PodTarget],
+    restart_after_seconds: float = KUBELET_START_SECONDS,
+) -> CheckResult:
     """Restart each kubelet that is not starting its pods. The caller then waits until they work."""
     started_at, restarted_at = context.runtime.monotonic(), dict[PodTarget, float]()
     waiting = _find_unstarted(context, targets)
@@ -114,7 +119,7 @@ def start_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarg
         # A restart would make a new one begin again. An interrupted attempt or a reboot may have started it.
         if target in restarted_at or state.has_new_kubelet(target.pods, KUBELET_START_SECONDS):
             return False
-        is_overdue = context.runtime.monotonic() - started_at > KUBELET_START_SECONDS
+        is_overdue = context.runtime.monotonic() - started_at > restart_after_seconds
         return is_overdue or state.is_kubelet_stopped or not is_registered.get(target)
 
     def is_given_up(target: PodTarget) -> bool:
@@ -184,7 +189,7 @@ def _make_host_facts(targets: Iterable[PodTarget]) -> dict[str, list[str]]:
 
 
 def _is_kubelet_registered(context: StepContext, target: PodTarget) -> bool:
-    """Return whether its journal can be read, and shows no pending attempt to register its Node."""
+    """Return whether its journal can be read, and does not show that it has yet to reach the API."""
     command = build_registration_command(target.layout)
     lines = query_host_state(context, target.host, command, timeout=QUERY_TIMEOUT)
     return lines is not None and "unregistered" not in lines

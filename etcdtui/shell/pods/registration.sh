@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# Prints the kubelet's last message about registering its Node, which it repeats until it has reached the API.
+# Prints whether the kubelet has reached the API since its start, if its journal shows that. It repeats the
+# attempt to register its Node until then. Its watch of the pods can begin half a minute after that.
 . ../common/begin.sh
 
 lines=$(timeout -k 1 5 journalctl -q --no-pager -n 2000 -u kubelet.service 2>/dev/null) || exit 1
@@ -7,5 +8,7 @@ lines=$(timeout -k 1 5 journalctl -q --no-pager -n 2000 -u kubelet.service 2>/de
 printf '%s\n' "$lines" | awk '
   /(Attempting|Unable) to register node/ { state = "unregistered" }
   /Successfully registered node/ { state = "registered" }
-  END { if (state != "") print state }'
+  /Waiting for node sync before watching apiserver pods/ { awaits_watch = 1 }
+  /"Watching apiserver"/ { awaits_watch = 0 }
+  END { if (awaits_watch) print "unregistered"; else if (state != "") print state }'
 . ../common/end.sh

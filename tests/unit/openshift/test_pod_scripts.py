@@ -19,6 +19,7 @@ from tests.support.waiting import WAIT_TIMEOUT
 
 ETCD, OPERATOR, PAUSE = (f"mirror.example.com:5000/release@sha256:{digit * 64}" for digit in "123")
 POD = {"spec": {"initContainers": [{"image": ETCD}], "containers": [{"name": "a", "image": OPERATOR}]}}
+AWAITS_WATCH = "Waiting for node sync before watching apiserver pods"
 NO_SUCH_IMAGE = 'echo "level=fatal msg=no such image $2 present" >&2; exit 1'
 
 
@@ -93,6 +94,11 @@ def test_pull_error_names_the_registries_that_were_tried(message, registries):
     [
         ("echo Successfully registered node; echo Attempting to register node", ("unregistered",)),
         ("echo Unable to register node; echo Successfully registered node", ("registered",)),
+        (f"echo {AWAITS_WATCH}; echo Successfully registered node", ("unregistered",)),
+        (
+            f"echo {AWAITS_WATCH}; echo Successfully registered node; echo '\"Watching apiserver\"'",
+            ("registered",),
+        ),
         ("echo Failed to update lease", ()),
         ("exit 0", None),
         ("exit 1", None),

@@ -36,6 +36,7 @@ from etcdtui.procedures.static_pods import (
 )
 
 ETCD_START_TIMEOUT = 300.0  # seconds
+RESTART_AFTER_SECONDS = 45.0  # for the kubelet, which no API server holds up once they are stopped
 USUAL_START_SECONDS = 60.0
 ESTIMATED_START_SECONDS = 30.0  # from the start of its pod until etcd answers
 
@@ -50,7 +51,9 @@ def make_pod_start_step(decision: RestoreTargets, key: str = step_keys.START_RES
         key=key,
         title=f"Start etcd's pod on {node.host}",
         explanation="The kubelet is restarted if it has never reached the API, or does not start the pod.",
-        action=LocalWork(start_pods(targets), build_start_kubelet_command(node.layout, running=True)),
+        action=LocalWork(
+            start_pods(targets, RESTART_AFTER_SECONDS), build_start_kubelet_command(node.layout, running=True)
+        ),
         host=node.host,
         skip_if=_check_restart_unneeded(targets[0]),
         prechecks=(make_host_identity_check(node),),
