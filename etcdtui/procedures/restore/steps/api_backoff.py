@@ -36,7 +36,7 @@ def make_end_backoff_step(decision: RestoreTargets) -> Step:
     argv = build_start_kubelet_command(node.layout, running=True)
     return Step(
         key=step_keys.START_API_SERVER,
-        title="Wait for an API server to start",
+        title="Start an API server",
         explanation="After failed starts, a kubelet waits up to 5 min. A restart of the kubelet ends that.",
         action=LocalWork(_end_backoff(decision), argv, is_fallback=True),
         host=node.host,
