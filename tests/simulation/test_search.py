@@ -33,6 +33,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "undo that is declined after its preparation": "undo-half-done,4.19,3,ssh,resume,9900272,"
+    "login=new-token,saved=none,leaves=declines,at=316,hours=336,later=stopped-member,restored-by-hand,"
+    "hosts-return,no-backup",
     "quorum guard of an old restore beside a failed member": "restore-outage,4.19,5,ssh,resume,9720302,"
     "login=none,saved=none,leaves=by-hand,at=443,hours=336,later=stopped-majority,lagging",
     "restore that is taken over after a declined undo": "undo-half-done,4.19,3,ssh,resume,9720156,"

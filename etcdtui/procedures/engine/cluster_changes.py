@@ -8,13 +8,16 @@ from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, ManualTask, P
 from etcdtui.procedures.states import StepState
 
 
+def is_preparation(procedure: Procedure, step: Step) -> bool:
+    return step.key in procedure.preparation or Effect.WRITES_BACKUP in step.effects
+
+
 def changes_cluster(procedure: Procedure, step: Step) -> bool:
-    is_preparation = step.key in procedure.preparation or Effect.WRITES_BACKUP in step.effects
-    return step.needs_condition and not is_preparation
+    return step.needs_condition and not is_preparation(procedure, step)
 
 
 def has_changed_cluster(procedure: Procedure, history: RunHistory) -> bool:
-    if procedure.inherits_changes:
+    if procedure.inherits_changes and history.locked_hosts:  # its lock has replaced the restore's
         return history.has_side_effects
     return bool(history.inherited_nodes or _list_started_changes(procedure, history))
 

@@ -23,7 +23,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import Lock, RunState
 from etcdtui.openshift.host.lock_state import format_state_mark
 from etcdtui.parallel import Failure, Outcome, Value, call_for_each
-from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, list_nodes_kept_off
+from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, is_preparation, list_nodes_kept_off
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.history import build_history
@@ -182,10 +182,18 @@ class RunLocks:
         action = step.action
         takes_host_down = Effect.POWERS_OFF_HOST in step.effects
         changes_nothing = action is None or (isinstance(action, ManualTask) and not takes_host_down)
-        # A question may stay open for hours, and only the lock keeps others from pruning the run's backup.
-        # The undo of an unfinished restore leaves that to the restore's lock, so that it can be declined.
         procedure, asks = self._procedure, step.gate.kind is not GateKind.NONE
-        holds_backups = asks and get_kind(procedure.kind).reads_backups and not procedure.inherits_changes
+        # The undo of an unfinished restore prepares and asks under the restore's lock. If it is declined, the
+        # hosts still have the restore's record, from which the restore can be finished.
+        history = self._session.history
+        if procedure.inherits_changes and not history.locked_hosts:
+            is_confirmed = history.get_step(procedure.confirmation).is_settled
+            changes_nothing, asks = (
+                changes_nothing or (is_preparation(procedure, step) and not is_confirmed),
+                False,
+            )
+        # A question may stay open for hours, and only the lock keeps others from pruning the run's backup.
+        holds_backups = asks and get_kind(procedure.kind).reads_backups
         return procedure.needs_locks and (holds_backups or not changes_nothing) and not step.transient
 
     def _start_refreshing(self) -> None:
