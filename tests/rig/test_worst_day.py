@@ -74,9 +74,12 @@ def lose_all_data():
     boot_nodes()
 
 
-def read_first_action(config):
+def is_restore_advised(config):
+    """Until every etcd has tried to start and failed, the advice is to wait or to diagnose."""
     status = json.loads(run_etcdtui(None, "status", "--json", "--config", config, code=2))
-    return status["next_steps"][0]["action"]
+    action = status["next_steps"][0]["action"]
+    assert action in ("wait", "diagnose", "restore")
+    return action == "restore"
 
 
 def test_backup_in_s3_is_restored_from_a_new_workstation_after_all_data_is_lost(
@@ -93,8 +96,7 @@ def test_backup_in_s3_is_restored_from_a_new_workstation_after_all_data_is_lost(
     home = tmp_path / "new"
     config = move_to_workstation(home, monkeypatch, endpoint, home / "known_hosts")
     with log_in(clusters.load_config(config).get_cluster(None), home / "dashboard") as user:
-        # Until every etcd has tried to start and failed, the advice is to wait or to diagnose.
-        wait_until(lambda: read_first_action(config) == "restore")
+        wait_until(lambda: is_restore_advised(config))
         user.run(RestoreRequest(user.operations.survey_for_restore()))
     assert read_keys_of_three_members() == backed_up
     assert kubectl.get("configmap", "before-the-backup")
