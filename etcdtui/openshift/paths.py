@@ -71,7 +71,7 @@ class Layout:
 
     @property
     def restore_pod(self) -> str:
-        """It has the images that the operator installs, even if etcd's own manifest was edited or moved."""
+        """The manifest that cluster-restore.sh installs. Its images are those of etcd's usual pod."""
         return f"{self.restore_pods}/pod.yaml"
 
     @property

@@ -7,7 +7,9 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.image_check import list_missing_images
 from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.steps.checks import check_images
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_1, NODE_2
 from tests.support.restore.simulated import ALL_NODES, back_up, leave_after
@@ -52,6 +54,19 @@ def test_resumed_restore_does_not_run_the_script_after_its_host_has_lost_the_ima
     question = etcdtui.user.questions[-1]
     assert question.step == step_keys.SCRIPT and "sudo crictl pull" in question.message
     assert not cluster.list_changes("cluster-restore.sh")
+
+
+def test_images_of_the_api_server_are_found_after_its_manifest_was_moved(simulate, monkeypatch):
+    results = []
+
+    def record_result(*args):
+        results.append(list_missing_images(*args))
+        return results[-1]
+
+    monkeypatch.setattr(check_images, "list_missing_images", record_result)
+    _, etcdtui = simulate(back_up, release="4.16")
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1), leave_after(step_keys.SCRIPT))
+    assert results and None not in results
 
 
 def test_undo_that_moves_files_back_names_a_host_without_images(simulate):

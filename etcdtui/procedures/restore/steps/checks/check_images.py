@@ -10,6 +10,7 @@ from etcdtui.parallel import Value, call_for_each
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import WARNING_FACT, StepContext, pass_with_warnings
 from etcdtui.procedures.image_check import describe_image_risk, list_missing_images, require_images
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.steps.pod_label import get_restore_pod_path
 
@@ -19,7 +20,9 @@ def check_recovery_images(context: StepContext, decision: RestoreTargets) -> Che
     """Require the images without which the restore would fail, or stop an API that could not return."""
     node, manifests = decision.recovery, [get_restore_pod_path(decision)]
     if not decision.etcd_only:
-        manifests.append(node.get_manifest_path(API_SERVER))
+        is_moved = context.get_step_history(step_keys.name_pod_stop(node.host, API_SERVER)).succeeded
+        moved_path = decision.get_moved_manifest_path(node, API_SERVER)
+        manifests.append(moved_path if is_moved else node.get_manifest_path(API_SERVER))
     return require_images(node.host, list_missing_images(context, node.host, node.layout, manifests))
 
 
