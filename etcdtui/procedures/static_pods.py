@@ -192,7 +192,7 @@ def _is_kubelet_registered(context: StepContext, target: PodTarget) -> bool:
     """Return whether its journal can be read, and does not show that it has yet to reach the API."""
     command = build_registration_command(target.layout)
     lines = query_host_state(context, target.host, command, timeout=QUERY_TIMEOUT)
-    return lines is not None and "unregistered" not in lines
+    return lines is not None and {"unregistered", "not-watching"}.isdisjoint(lines)
 
 
 def start_kubelets(context: StepContext, targets: Sequence[PodTarget], *, running: bool) -> CheckResult:

@@ -99,6 +99,18 @@ def test_api_server_that_could_not_return_is_kept_and_the_new_kubelet_is_waited_
 
 
 @CI
+def test_kubelet_gets_more_time_before_its_restart_if_no_api_server_was_stopped(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+
+    def delay_kubelet():
+        cluster.hosts[NODE_1].kubelet_waits_until = cluster.now + 100
+        cluster.command_failures["etcdtui-stop-containers"] = "crictl: context deadline exceeded"
+
+    time_steps(etcdtui, step_keys.SCRIPT, step_keys.ETCD_STARTED, delay_kubelet)
+    assert not list_killed_hosts(cluster) and not cluster.list_changes("systemctl")
+
+
+@CI
 def test_long_backoff_of_the_api_servers_is_ended_by_one_kubelet_restart(simulate):
     cluster, etcdtui = simulate(back_up, release="4.19")
 

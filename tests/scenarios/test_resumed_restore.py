@@ -88,5 +88,5 @@ def test_summary_of_a_quorum_restore_still_announces_its_second_outage(simulate)
     inject(cluster, "off", NODE_2, NODE_3)
     etcdtui.wait(60)
     etcdtui.run(plan := etcdtui.plan_quorum_restore(), leave_after("etcd"))
-    etcdtui.wait(180)
+    etcdtui.wait(100)
     assert summarize(etcdtui, plan.id)["Down"] == "etcd and the API, once more while etcd restarts"

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Prints whether the kubelet has reached the API since its start, if its journal shows that. It repeats the
-# attempt to register its Node until then. Its watch of the pods can begin half a minute after that.
+# attempt to register its Node until then. It also sees no pod of the API until its watch has begun.
 . ../common/begin.sh
 
 lines=$(timeout -k 1 5 journalctl -q --no-pager -n 2000 -u kubelet.service 2>/dev/null) || exit 1
@@ -10,5 +10,5 @@ printf '%s\n' "$lines" | awk '
   /Successfully registered node/ { state = "registered" }
   /Waiting for node sync before watching apiserver pods/ { awaits_watch = 1 }
   /"Watching apiserver"/ { awaits_watch = 0 }
-  END { if (awaits_watch) print "unregistered"; else if (state != "") print state }'
+  END { if (awaits_watch && state != "unregistered") print "not-watching"; else if (state != "") print state }'
 . ../common/end.sh

@@ -94,7 +94,7 @@ def test_pull_error_names_the_registries_that_were_tried(message, registries):
     [
         ("echo Successfully registered node; echo Attempting to register node", ("unregistered",)),
         ("echo Unable to register node; echo Successfully registered node", ("registered",)),
-        (f"echo {AWAITS_WATCH}; echo Successfully registered node", ("unregistered",)),
+        (f"echo {AWAITS_WATCH}; echo Successfully registered node", ("not-watching",)),
         (
             f"echo {AWAITS_WATCH}; echo Successfully registered node; echo '\"Watching apiserver\"'",
             ("registered",),

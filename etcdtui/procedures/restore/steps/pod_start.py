@@ -12,11 +12,13 @@ from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.openshift.host.static_pod_state import build_start_kubelet_command
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
+    WARNING_FACT,
     Check,
     Goal,
     LocalWork,
+    Reporter,
     Step,
     StepContext,
 )
@@ -28,6 +30,7 @@ from etcdtui.procedures.restore.surveying.host_state import (
     read_restore_host_state,
 )
 from etcdtui.procedures.static_pods import (
+    KUBELET_START_SECONDS,
     NOT_RESTARTED_FACT,
     PodTarget,
     check_pods_started,
@@ -52,7 +55,7 @@ def make_pod_start_step(decision: RestoreTargets, key: str = step_keys.START_RES
         title=f"Start etcd's pod on {node.host}",
         explanation="The kubelet is restarted if it has never reached the API, or does not start the pod.",
         action=LocalWork(
-            start_pods(targets, RESTART_AFTER_SECONDS), build_start_kubelet_command(node.layout, running=True)
+            _start_etcd_pod(decision, targets[0], key), build_start_kubelet_command(node.layout, running=True)
         ),
         host=node.host,
         skip_if=_check_restart_unneeded(targets[0]),
@@ -65,6 +68,21 @@ def make_pod_start_step(decision: RestoreTargets, key: str = step_keys.START_RES
         ),
         added_on_resume=True,
     )
+
+
+@deferred_work
+def _start_etcd_pod(
+    context: StepContext, report: Reporter, decision: RestoreTargets, target: PodTarget, key: str
+) -> CheckResult:
+    is_usual_pod = key == step_keys.START_USUAL_POD
+    api_stop = context.get_step_history(
+        step_keys.STOP_API_SERVERS_AGAIN if is_usual_pod else step_keys.STOP_API_SERVERS
+    )
+    are_servers_stopped = not decision.etcd_only or (
+        api_stop.succeeded and WARNING_FACT not in api_stop.facts
+    )
+    restart_after_seconds = RESTART_AFTER_SECONDS if are_servers_stopped else KUBELET_START_SECONDS
+    return start_pods([target], restart_after_seconds)(context, report)
 
 
 @deferred
