@@ -83,7 +83,7 @@ def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
                 ShellCommand("sudo crictl logs ID"),
             ),
         ),
-        estimate=60.0 if decision.etcd_only else 120.0,
+        estimate=30.0 if decision.etcd_only else 120.0,
         permissions=(make_permission("list", NODES_PATH),),
     )
 

@@ -6,6 +6,7 @@ For earlier releases, see bring_up_api and rollout.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -104,7 +105,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             OperatorWait(installed_check, members=make_members_joined_check(decision)).as_goal(),
         ),
         cancel_note=OPERATOR_CONTINUES_NOTE,
-        estimate=300.0,
+        estimate=840.0,
         changes=(make_redeploy_change("etcd"),),
         permissions=list_write_permissions("patch", ETCD_PATH),
     )
@@ -121,8 +122,9 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         permissions=(make_permission("list", OPERATORS_PATH),),
         changes=(),
     )
+    members_step = replace(make_wait_for_members_step(decision), estimate=5.0)  # They join in the rollout.
     return replace_manual_rollout(
-        *wrap_with_guard_steps(decision, redeploy_step, make_wait_for_members_step(decision)),
+        *wrap_with_guard_steps(decision, redeploy_step, members_step),
         stable_step,
     )
 

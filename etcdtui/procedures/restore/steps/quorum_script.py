@@ -35,7 +35,6 @@ from etcdtui.procedures.restore.steps.failed_script import (
 )
 from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.pod_start import (
-    ESTIMATED_START_SECONDS,
     make_etcd_start_goal,
     make_pod_start_step,
 )
@@ -49,7 +48,6 @@ from etcdtui.procedures.restore.steps.run_script import (
 )
 from etcdtui.procedures.restore.steps.script_changes import (
     describe_script_cancellation,
-    estimate_script_seconds,
     list_script_changes,
     make_script_change_reporter,
 )
@@ -100,7 +98,7 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
         already_done=check_restored_etcd_started(decision),
         cancel_note=describe_script_cancellation(),
         skippable=False,
-        estimate=estimate_script_seconds(decision),
+        estimate=2.0,  # It only copies a manifest, because etcd has stopped already.
         changes=list_script_changes(decision),
         derive_changes=make_script_change_reporter(decision),
     )
@@ -198,5 +196,5 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
         host=host,
         goal=make_etcd_start_goal(decision, check_etcd_has_data),
         skippable=False,
-        estimate=ESTIMATED_START_SECONDS,
+        estimate=10.0,  # Unlike the usual pod, this one does not wait for its ports.
     )
