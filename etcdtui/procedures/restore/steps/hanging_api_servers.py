@@ -31,6 +31,7 @@ from etcdtui.procedures.static_pods import QUERY_TIMEOUT, PodTarget, read_pods
 from etcdtui.text import join_with_and
 
 MANUAL_STOP_ARGV: Final = ("sudo", "crictl", "stop", "--timeout=0", "CONTAINER_ID")
+ALL_STOPPED_FACT: Final = "all_stopped"
 HOST_READ_TIMEOUT = 10.0  # a host that is slower would cost more time than this step saves
 
 
@@ -96,7 +97,8 @@ def _stop_hanging_servers(
             "",
             f"The API server on {join_with_and(failed)} was not seen to stop, which may delay etcd.",
         )
-    return CheckResult(True, f"The API server was stopped on {join_with_and(list(outcomes))}.")
+    facts = {ALL_STOPPED_FACT: len(outcomes) == len(decision.stopped_nodes)}
+    return CheckResult(True, f"The API server was stopped on {join_with_and(list(outcomes))}.", facts)
 
 
 def _find_hanging_servers(

@@ -14,7 +14,6 @@ from etcdtui.openshift.host.static_pod_state import build_start_kubelet_command
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
-    WARNING_FACT,
     Check,
     Goal,
     LocalWork,
@@ -25,6 +24,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.script_output import advise_new_plan, advise_undo
+from etcdtui.procedures.restore.steps.hanging_api_servers import ALL_STOPPED_FACT
 from etcdtui.procedures.restore.surveying.host_state import (
     make_host_identity_check,
     read_restore_host_state,
@@ -75,12 +75,8 @@ def _start_etcd_pod(
     context: StepContext, report: Reporter, decision: RestoreTargets, target: PodTarget, key: str
 ) -> CheckResult:
     is_usual_pod = key == step_keys.START_USUAL_POD
-    api_stop = context.get_step_history(
-        step_keys.STOP_API_SERVERS_AGAIN if is_usual_pod else step_keys.STOP_API_SERVERS
-    )
-    are_servers_stopped = not decision.etcd_only or (
-        api_stop.succeeded and WARNING_FACT not in api_stop.facts
-    )
+    api_stop_key = step_keys.STOP_API_SERVERS_AGAIN if is_usual_pod else step_keys.STOP_API_SERVERS
+    are_servers_stopped = not decision.etcd_only or context.get_fact(api_stop_key, ALL_STOPPED_FACT)
     restart_after_seconds = RESTART_AFTER_SECONDS if are_servers_stopped else KUBELET_START_SECONDS
     return start_pods([target], restart_after_seconds)(context, report)
 
