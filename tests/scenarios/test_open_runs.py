@@ -277,6 +277,44 @@ def test_restore_that_was_abandoned_for_its_undo_can_only_be_undone_by_a_colleag
     assert len(cluster.voting_hosts) == 3 and not cluster.lock_holders
 
 
+def leave_restore_after_its_script(etcdtui):
+    etcdtui.run(plan := etcdtui.plan_restore(), User().leave_at("restore", StepState.DONE))
+    return plan
+
+
+@ci
+def test_undo_that_is_declined_after_its_preparation_leaves_the_restores_lock(simulate):
+    cluster, etcdtui = simulate(take_backup, **OPTIONS)
+    restore = leave_restore_after_its_script(etcdtui)
+    undo = etcdtui.plan(UndoRequest(restore.id, abandon=True))
+    finished = etcdtui.run(undo, User().answers("begin", UserChoice.STOP))
+    assert "The restore is still unfinished" in finished.message
+    assert set(cluster.lock_holders.values()) == {restore.id}
+
+
+@ci
+def test_undo_of_a_restore_whose_lock_was_freed_takes_its_own_for_the_preparation(simulate):
+    cluster, etcdtui = simulate(take_backup, **OPTIONS)
+    restore = leave_restore_after_its_script(etcdtui)
+    etcdtui.operations.abandon(*etcdtui.operations.list_interrupted_runs(), "It is undone instead.")
+    etcdtui.wait(30)
+    etcdtui.run(undo := etcdtui.plan(UndoRequest(restore.id)), User().leave_at("begin", StepState.WAITING))
+    assert set(cluster.lock_holders.values()) == {undo.id}
+
+
+@ci
+def test_undo_stops_nothing_if_the_restores_lock_has_gone_during_its_question(simulate):
+    def release_locks():
+        for host in cluster.hosts.values():
+            host.lock = None
+
+    cluster, etcdtui = simulate(take_backup, **OPTIONS)
+    undo = etcdtui.plan(UndoRequest(leave_restore_after_its_script(etcdtui).id, abandon=True))
+    moves = cluster.list_changes("mv")
+    etcdtui.run(undo, User().at("begin", StepState.WAITING, release_locks))
+    assert "no longer seen" in etcdtui.user.questions[-1].message and cluster.list_changes("mv") == moves
+
+
 @pytest.mark.parametrize(
     "key", [f"stop etcd {NODE_1}", pytest.param("raise", marks=ci), pytest.param("restore", marks=ci)]
 )

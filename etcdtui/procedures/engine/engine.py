@@ -505,7 +505,10 @@ class _StepSequence:
         with suppress(JournalError):
             self._session.set_step_state(step, StepState.CANCELLED, "Stopped.")
         self._clean_up_jobs()
-        return Finished(Ending.CANCELLED, f"Stopped at “{step.title}”. The cluster is unchanged.")
+        outcome = (
+            "The restore is still unfinished" if procedure.inherits_changes else "The cluster is unchanged"
+        )
+        return Finished(Ending.CANCELLED, f"Stopped at “{step.title}”. {outcome}.")
 
     def _make_cancelled_result(self) -> Finished:
         if not self._session.history.has_side_effects:

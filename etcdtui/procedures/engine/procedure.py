@@ -533,6 +533,7 @@ class Procedure:
     replaced_nodes: tuple[str, ...] = ()  # those whose member it removes or adds
     preparation: frozenset[str] = frozenset()  # keys of steps that write only its own files
     inherits_changes: bool = False  # it starts from what an unfinished run has left
+    prepares_without_lock: bool = False  # until its confirmation, that run's lock keeps others out
     # The keys of the step that confirms a loss of data, and of the one that brings it about
     confirmation: str = ""
     irreversible_step: str = ""

@@ -73,6 +73,8 @@ def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str
         report.append(f"  {advice} {MANUAL_UNDO_ADVICE}")
     elif _needs_undo(changes) and run.kind in RESTORE_KINDS:
         report.append(f"  To undo the whole restore: {undo_hint}.")
+    elif run.ending is Ending.CANCELLED and run.kind == UNDO_KIND:
+        report.append(f"  To plan the undo again: {undo_hint}.")
     elif is_unfinished and run.kind == UNDO_KIND:
         report.append(f"  {advise_resuming()}")
     return report

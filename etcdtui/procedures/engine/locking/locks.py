@@ -182,18 +182,14 @@ class RunLocks:
         action = step.action
         takes_host_down = Effect.POWERS_OFF_HOST in step.effects
         changes_nothing = action is None or (isinstance(action, ManualTask) and not takes_host_down)
-        procedure, asks = self._procedure, step.gate.kind is not GateKind.NONE
-        # The undo of an unfinished restore prepares and asks under the restore's lock. If it is declined, the
-        # hosts still have the restore's record, from which the restore can be finished.
-        history = self._session.history
-        if procedure.inherits_changes and not history.locked_hosts:
-            is_confirmed = history.get_step(procedure.confirmation).is_settled
-            changes_nothing, asks = (
-                changes_nothing or (is_preparation(procedure, step) and not is_confirmed),
-                False,
-            )
+        procedure, history = self._procedure, self._session.history
+        # If such a run is declined, the hosts still have the record of the run whose changes remain.
+        if procedure.prepares_without_lock and not history.locked_hosts and is_preparation(procedure, step):
+            changes_nothing = changes_nothing or not history.get_step(procedure.confirmation).is_settled
         # A question may stay open for hours, and only the lock keeps others from pruning the run's backup.
-        holds_backups = asks and get_kind(procedure.kind).reads_backups
+        # The undo of an unfinished restore leaves that to the restore's lock, so that it can be declined.
+        asks = step.gate.kind is not GateKind.NONE
+        holds_backups = asks and get_kind(procedure.kind).reads_backups and not procedure.inherits_changes
         return procedure.needs_locks and (holds_backups or not changes_nothing) and not step.transient
 
     def _start_refreshing(self) -> None:

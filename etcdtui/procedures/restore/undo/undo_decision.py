@@ -29,6 +29,7 @@ class UndoParameters:
     was_restore_finished: bool = False
     started_at: float = 0.0  # of the restore; 0 in older records
     owner: str = ""  # who ran the restore
+    locking_run: str = ""  # the restore's ID, if its lock was still on the hosts
 
     @property
     def may_have_started_etcd(self) -> bool:

@@ -67,6 +67,7 @@ from etcdtui.procedures.restore.undo.data_origin import (
     require_restored_data,
 )
 from etcdtui.procedures.restore.undo.full_disks import name_full_disks
+from etcdtui.procedures.restore.undo.restore_lock import check_restore_lock_kept, is_locked_by
 from etcdtui.procedures.restore.undo.undo_by_restore import (
     decide_second_restore,
     find_old_data,
@@ -210,6 +211,7 @@ def _make_undo_parameters(
         stamp=format_name_timestamp(context.now),
         started_at=run.first_started_at,
         owner=f"its first owner, then {run.who}" if build_history(run.entries).predecessors else str(run.who),
+        locking_run=run.id if run.ending is not Ending.DONE and is_locked_by(context.view, run.id) else "",
         ran=script.has_started,
         was_restore_finished=run.ending is Ending.DONE and not any(map(has_changes_to_undo, earlier_undos)),
         since=max(script_start_times, default=0.0),
@@ -317,6 +319,10 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
                 "not restored again", check_not_restored_again(origin), frozenset({step_keys.CONFIRMATION})
             ),
         )
+    if undo.locking_run:
+        later_keys = select_steps(steps, after=step_keys.CONFIRMATION)
+        check = check_restore_lock_kept(undo.locking_run, procedure_id, later_keys)
+        conditions = (Condition("restore's lock", check, frozenset({step_keys.CONFIRMATION})), *conditions)
     hosts = [node.host for node in (second_restore or restore).stopped_nodes]
     if jobs := [job for job in decision.undo.open if job.host in hosts]:
         conditions = (
@@ -341,6 +347,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         was_reordered=True,
         noun="undo",
         inherits_changes=not decision.undo.was_restore_finished,
+        prepares_without_lock=bool(undo.locking_run),
         keep_off=tuple(
             n.node or n.host for n in (second_restore.powered_off_others if second_restore else ())
         ),
