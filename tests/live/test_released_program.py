@@ -262,6 +262,20 @@ def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished
     assert read_wanted_keys(monitor) == {"/wanted/after"}
 
 
+@with_release("0.7.0")
+def test_restore_that_lacked_the_stop_of_the_api_servers_is_finished(released, state, tmp_path):
+    with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
+        run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+        assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+        run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
+        assert (
+            run_released_program(released, monitor, state, "restore", until=("safe", "done"))["step"]
+            == "safe"
+        )
+        finish_restore(monitor, state)
+        assert read_wanted_keys(monitor) == {"/wanted/before"}
+
+
 @with_release("0.5.0")
 def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released, state, tmp_path):
     with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
