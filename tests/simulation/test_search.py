@@ -33,6 +33,8 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "fourth voter that joined days ago": "replace-half-api,4.16,3,ssh,undo,9920541,login=none,saved=none,"
+    "faults=lasting,leaves=declines,at=46,hours=72,returns=colleague",
     "undo that is declined after its preparation": "undo-half-done,4.19,3,ssh,resume,9900272,"
     "login=new-token,saved=none,leaves=declines,at=316,hours=336,later=stopped-member,restored-by-hand,"
     "hosts-return,no-backup",

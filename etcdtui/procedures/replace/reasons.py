@@ -80,14 +80,17 @@ def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:
 
 
 def describe_possible_successor(view: ClusterView, node: ClusterNode, decision: ReplaceDecision) -> str:
-    """Only the user knows whether a voter that has just joined is an addition, or this node's successor."""
+    """Only the user knows whether a further voter is an addition, or this node's successor."""
     newer, size = find_newer_voter(view, node), decision.platform.size
     is_one_too_many = size % 2 == 0 or size - 1 in (decide_size(view).minimum, view.planned_voters)
-    if newer is None or not is_one_too_many or not _could_retire(view, decision):
+    is_one_above_installed = size - 1 == decide_size(view).minimum  # however long ago that node has joined
+    if not (is_one_above_installed or (newer and is_one_too_many)) or not _could_retire(view, decision):
         return ""
+    doubt = f"The cluster was installed with {size - 1} nodes, and has {size}. If another node"
+    if newer is not None:
+        doubt = f"{sanitize(newer.name)} has joined recently. If it"
     return Advice(
-        f"{sanitize(newer.name)} has joined recently. If it already takes the place of "
-        f"{decision.name}, use this instead:",
+        f"{doubt} already takes the place of {decision.name}, use this instead:",
         _format_retire_command(view, decision),
     )
 
