@@ -124,6 +124,7 @@ BACK = Binding("escape,q", "app.back", "Back", show=True, key_display="esc", too
 COPY = Binding("y", "copy", "Copy", show=True, tooltip="Copy what is shown")
 
 REPLACE = Binding("X", "replace", "Replace…", show=True, tooltip="Replace it; shows the plan first")
+RESTORE_WITHOUT_QUORUM = Binding("R", "restore", "Restore…", tooltip="Check whether a restore is needed")
 MEMBER = [
     Binding("r", "reload", "Refresh", show=False, tooltip="Check this member again from every host"),
     Binding("F", "fix", "Repair…", show=True, tooltip="Repair it in place; shows the plan first"),

@@ -8,7 +8,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.text import sanitize
 from etcdtui.ui.dashboard.header import OLD_DATA_SECONDS, format_data_age
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, measure_width, truncate_lines, wrap_line
-from etcdtui.ui.rendering.symbols import LEVEL_SYMBOLS, MEMBER_STATE_SYMBOLS
+from etcdtui.ui.rendering.symbols import LEVEL_SYMBOLS, choose_member_symbol
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import LineBuilder
 from etcdtui.ui.widgets.member_status import list_short_names
@@ -59,8 +59,9 @@ def _list_member_summaries(state: ScreenState, only_counts: bool) -> list[Line]:
     everyone: Line = ()
     faulty: Line = ()
     for row, name in zip(health.members, list_short_names(state), strict=True):
-        symbol, role = MEMBER_STATE_SYMBOLS[row.state]
-        entry: Line = (GAP, (f"{symbol} ", role), (f"{name} ", Role.PLAIN), (row.state.value, role))
+        symbol, role = choose_member_symbol(state.assessment, row)
+        label = state.assessment.describe_state(row)
+        entry: Line = (GAP, (f"{symbol} ", role), (f"{name} ", Role.PLAIN), (label, role))
         if row.state is MemberState.UNSTARTED and not row.member.name:
             entry = entry[:-1]  # its label says so
         everyone += entry

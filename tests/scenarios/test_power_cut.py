@@ -28,6 +28,15 @@ def cut_power(cluster, etcdtui):
     etcdtui.wait(120)
 
 
+@CI
+def test_survivor_is_told_apart_from_the_damaged_members(simulate):
+    _, etcdtui = simulate(cut_power, release="4.19")
+    assessment = assess_cluster(etcdtui.operations.survey_for_restore().view)
+    waiting = [row for row in assessment.health.members if assessment.is_awaiting_quorum(row)]
+    assert [row.member.name for row in waiting] == [NODE_1]
+    assert assessment.describe_state(waiting[0]) == "waiting"
+
+
 @pytest.mark.parametrize(
     ("release", "make_plan"),
     [

@@ -175,7 +175,7 @@ async def test_clicks_sort_by_a_column_select_a_member_by_its_latency_and_open_a
         await driver.pilot.click("#latency", offset=(4, 3))
         await driver.wait_for_text("▸ masternode2")
         await driver.click_text("3 Backups")
-        assert driver.app.focused is driver.app.dashboard.backups and "[3 Backups]" in driver.text
+        assert driver.app.focused is driver.app.dashboard.backups
         await driver.click_text("5 Graphs")
         assert driver.app.focused is driver.app.dashboard.graphs
 
@@ -344,7 +344,9 @@ async def test_small_terminal_shows_the_last_failure_that_came_and_went() -> Non
     async with drive_app(size=(80, 24)) as driver:
         await driver.show_view(replace(fakes.make_member_down_view(), now=fakes.NOW + 1))
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
-        assert "07:00:01 ✗ masternode3" in driver.text and "(lasted" in driver.text
+        assert "Earlier: 07:00:01 ✗ masternode3" in driver.text and "TAKEN" in driver.text
+        await driver.press("6")
+        assert "(lasted" in driver.text
 
 
 def test_event_names_a_member_without_its_domain() -> None:

@@ -161,8 +161,8 @@ async def test_dashboard_opens_with_an_earlier_stall_and_enter_shows_it_in_the_l
     reader = FakeLogReader(LINES, failed_host="masternode3")
     async with drive_app(cluster=FakeCluster(make_healthy_view(), log_reader=reader)) as driver:
         await driver.wait_for_text("masternode2 had waits of up to 1.8s")
-        assert "Incomplete logs 06:10:00 to " in driver.text
         await driver.press("6")
+        assert "Incomplete logs 06:10:00 to " in driver.text
         assert "? Cannot read the log of masternode3." in driver.text and len(reader.collectors) == 1
         await driver.press("enter")
         rows = driver.app.screen.row_list

@@ -184,6 +184,7 @@ async def test_restore_is_offered_instead_of_replacement_without_quorum() -> Non
         await driver.press("1", "G", "enter")
         await driver.wait_for_text("Press Enter on masternode2")
         assert "(press X)" not in driver.text
+        await driver.wait_for_text("R Restore…  F Repair…")
         await driver.press("R")
         await driver.wait_until(lambda: "load restore options" in procedures.requests)
 

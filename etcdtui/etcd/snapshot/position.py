@@ -47,9 +47,9 @@ def read_position(pages: PageReader) -> DataPosition:
     transaction exists afterwards. Raises ``DamagedDatabase``, ``ConcurrentWrite``, and the errors of
     ``pages``.
     """
-    valid, problems = read_meta_pages(pages)
+    valid, _ = read_meta_pages(pages)
     if not valid:
-        raise DamagedDatabase(" ".join(problems))
+        raise DamagedDatabase("Both of its meta pages are invalid.")
     newest_meta = valid[0]
     try:
         result = _parse_position(pages, newest_meta.root)

@@ -16,7 +16,7 @@ from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.checks import InvariantCheck
-from etcdtui.model.cluster.member_state import MemberHealth
+from etcdtui.model.cluster.member_state import MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_nodes
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
@@ -131,6 +131,20 @@ class Assessment:
         from etcdtui.model.diagnosis.member_rules import get_diagnosis
 
         return get_diagnosis(self.view, member_id)
+
+    def is_awaiting_quorum(self, row: MemberHealth) -> bool:
+        """Return whether the member is seen to run, and only lacks the other members."""
+        if row.is_voting or self.health.level is not HealthLevel.NO_QUORUM:
+            return False
+        from etcdtui.model.diagnosis.causes import Cause
+
+        diagnosis = self.get_diagnosis(row.member.id)
+        return diagnosis is not None and diagnosis.cause is Cause.NO_QUORUM
+
+    def describe_state(self, row: MemberHealth) -> str:
+        """An etcd that has started without quorum answers nothing, but is not dead."""
+        is_silent = row.state is MemberState.UNRESPONSIVE
+        return "waiting" if is_silent and self.is_awaiting_quorum(row) else row.state.value
 
     def get_step(self, member_id: int) -> NextStep | None:
         """Return the step for that diagnosis, or else for any other problem of the member."""

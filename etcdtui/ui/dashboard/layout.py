@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS, EVENTS, DETAIL = 1, 2, 3, 4, 5, 6, 7
 STACKED_PANES = (LATENCY, BACKUPS, FINDINGS)  # from top to bottom, to the left of the detail pane
+_ADMITTED_PANES = (LATENCY, FINDINGS, BACKUPS, EVENTS)
 PANE_TITLES = {
     MEMBERS: "1 Members",
     LATENCY: "2 Latency (ms)",
@@ -65,7 +66,7 @@ class PaneContents:
     backup_columns: int = 0
     empty_panes: tuple[int, ...] = ()  # shown only while they are selected
     has_failed_member: bool = False  # the findings and the detail then matter more than the graphs
-    has_past_fault: bool = False  # the events then matter more than the latencies and the backups
+    has_past_fault: bool = False  # the events then get the spare lines, and beside a failed member come first
 
 
 def calculate_stack_width(screen_width: int, backup_columns: int = 0) -> int:
@@ -131,22 +132,27 @@ def _admit_panes(height: int, contents: PaneContents, selected: int) -> dict[int
     urgent_lines = max(contents.urgent_lines, MIN_FINDING_LINES)
     min_heights = {
         LATENCY: max(contents.latency_lines, 1) + TABLE_FRAME_LINES,
-        BACKUPS: min(max(contents.backup_rows, 1), MIN_BACKUP_ROWS) + TABLE_FRAME_LINES,
+        BACKUPS: 1 + TABLE_FRAME_LINES,
         FINDINGS: min(urgent_lines, MAX_RESERVED_FINDING_LINES) + BORDER_LINES,
     }
     max_members_height = max(height - MIN_PANE_LINES, height // 2)
     members_height = min(max(contents.member_lines, 1) + TABLE_FRAME_LINES, max_members_height)
-    heights = {MEMBERS: members_height, selected: min(min_heights[selected], height - members_height)}
+    backups_height = min(max(contents.backup_rows, 1), MIN_BACKUP_ROWS) + TABLE_FRAME_LINES
+    selected_height = backups_height if selected == BACKUPS else min_heights[selected]
+    heights = {MEMBERS: members_height, selected: min(selected_height, height - members_height)}
     # The lines of the events depend on the width, so they must not decide whether that pane fits.
     min_heights[EVENTS] = MIN_EVENT_LINES + BORDER_LINES
-    requests = [(pane, min_heights[pane]) for pane in (LATENCY, FINDINGS, EVENTS, BACKUPS)]
-    if contents.has_past_fault:
-        latency, findings, events, backups = requests
-        requests = [findings, events, (EVENTS, FAULT_EVENT_LINES + BORDER_LINES), latency, backups]
+    latency, findings, backups, events = ((pane, min_heights[pane]) for pane in _ADMITTED_PANES)
+    requests = [latency, findings, backups, (BACKUPS, backups_height), events]
+    if contents.has_failed_member:
+        requests = [latency, findings, events, (BACKUPS, backups_height)]
+    if contents.has_failed_member and contents.has_past_fault:
+        requests[:3] = [findings, events, (EVENTS, FAULT_EVENT_LINES + BORDER_LINES), latency]
     requests += [(FINDINGS, urgent_lines + BORDER_LINES), (GRAPHS, MIN_GRAPH_LINES)]
     for pane, lines in requests:
         if pane in contents.empty_panes:
             continue
+        lines = max(lines, heights.get(pane, 0)) if pane == BACKUPS else lines
         if sum({**heights, pane: lines}.values()) > height:
             break
         heights[pane] = lines

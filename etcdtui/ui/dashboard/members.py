@@ -9,6 +9,7 @@ from typing import ClassVar, cast
 from textual import on
 from textual.binding import Binding, BindingType
 
+from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.platform import HostFacts
@@ -29,7 +30,7 @@ from etcdtui.ui.messages import MemberChosen, NodeRequested
 from etcdtui.ui.rendering.long_names import shorten_names
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import (
-    MEMBER_STATE_SYMBOLS,
+    choose_member_symbol,
     describe_member_state,
     format_api_age_if_stale,
 )
@@ -51,6 +52,7 @@ class MembersPane(SortableTable[ClusterNode]):
     def __init__(self) -> None:
         self._marks: tuple[Mark, ...] = ()
         self._now = 0.0
+        self._assessment: Assessment | None = None
         self._api_age = ""  # age of outdated API data
         self._old_pod_reports: set[int] = set()
         self._short_names: dict[str, str] = {}
@@ -123,7 +125,7 @@ class MembersPane(SortableTable[ClusterNode]):
         needs_node: bool = False,
     ) -> None:
         """Update the table. Until the user chooses a row, the cursor follows the most urgent member."""
-        self._now = view.now
+        self._now, self._assessment = view.now, assess_cluster(view)
         self._api_age = format_api_age_if_stale(view, ApiPart.PODS)
         rows = (node.row for node in nodes if node.row is not None)
         self._old_pod_reports = {row.member.id for row in rows if explain_old_pod_report(view, row)}
@@ -229,8 +231,9 @@ class MembersPane(SortableTable[ClusterNode]):
         return ((fit_to_width(labels.get(name, name), width), role),)
 
     def _format_state_cell(self, row: MemberHealth) -> Span:
-        symbol, role = MEMBER_STATE_SYMBOLS[row.state]
-        return f"{symbol} {describe_member_state(row, self._now)}", role
+        assert self._assessment is not None  # It comes with the rows.
+        symbol, role = choose_member_symbol(self._assessment, row)
+        return f"{symbol} {describe_member_state(self._assessment, row)}", role
 
     def _format_pods_cell(self, row: MemberHealth) -> Span:
         if row.pod is None or row.member.id in self._old_pod_reports:

@@ -42,8 +42,8 @@ from etcdtui.ui.rendering.latency_bars import render_sparkline
 from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import (
-    MEMBER_STATE_SYMBOLS,
     SEVERITY_SYMBOLS,
+    choose_member_symbol,
     describe_member_state,
     explain_etcdctl_fallback,
     format_age_if_stale,
@@ -59,7 +59,7 @@ def make_member_document(state: ScreenState, member_id: int) -> Document | None:
     row = state.health.find_member(member_id)
     if row is None:
         return None
-    symbol, role = MEMBER_STATE_SYMBOLS[row.state]
+    symbol, role = choose_member_symbol(state.assessment, row)
     # If the problem started before monitoring did, only a minimum duration is known.
     min_duration = ""
     if row.predates_monitoring:
@@ -68,7 +68,7 @@ def make_member_document(state: ScreenState, member_id: int) -> Document | None:
     short_name = state.short_names.get(name, name)
     title: Line = (
         (short_name, Role.STRONG),
-        (f"  {symbol} {describe_member_state(row, state.view.now)}{min_duration}", role),
+        (f"  {symbol} {describe_member_state(state.assessment, row)}{min_duration}", role),
         (f"  {row.role}" if row.role else "", Role.PLAIN),
     )
     problem = row.problem

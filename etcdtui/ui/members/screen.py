@@ -17,6 +17,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.assessment.headline import format_collection_time
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.probes.kept_probe import choose_probe
 from etcdtui.model.cluster.probes.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -57,7 +58,7 @@ class MemberTab(Enum):
 class MemberScreen(DocumentScreen):
     """Diagnoses the member when the screen opens, when r is pressed, and at intervals."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.MEMBER]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.RESTORE_WITHOUT_QUORUM, *keys.MEMBER]
 
     def __init__(self, member_id: int, state: ScreenState, tab: MemberTab = MemberTab.DIAGNOSIS) -> None:
         super().__init__(self._make_document)
@@ -77,6 +78,14 @@ class MemberScreen(DocumentScreen):
 
     def compose_content(self) -> ComposeResult:
         yield Horizontal(self.body, self.side_view)
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action == "restore":  # With quorum, the key still works, but is not suggested.
+            return self._state.health.level is HealthLevel.NO_QUORUM
+        return super().check_action(action, parameters)
+
+    async def action_restore(self) -> None:
+        await self.app.run_action("restore")
 
     def on_resize(self) -> None:
         self._update_page()
@@ -168,7 +177,9 @@ class MemberScreen(DocumentScreen):
         """Show the diagnosis for the current state, even if the dashboard is paused."""
         if state.paused_seconds is not None:
             state = self.app.read_current_state()
-        self._state = state
+        previous_level, self._state = self._state.health.level, state
+        if state.health.level is not previous_level:
+            self.refresh_bindings()
         if not self.is_probing and self._is_responding(state) != self._was_responding:
             # The member has stopped or come back, so the old diagnosis is wrong
             self._probe = None

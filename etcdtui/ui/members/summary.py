@@ -25,7 +25,7 @@ from etcdtui.ui.members.node_ref import (
     format_node_label,
 )
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
-from etcdtui.ui.rendering.symbols import MEMBER_STATE_SYMBOLS, SEVERITY_SYMBOLS, describe_member_state
+from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS, choose_member_symbol, describe_member_state
 from etcdtui.ui.screen_state import ScreenState
 
 OLD_DIAGNOSIS_SECONDS = 30.0  # an older diagnosis has missed a regular probe, so its age is shown
@@ -81,8 +81,8 @@ def render_member_verdict(
 
 
 def _render_member_state(state: ScreenState, row: MemberHealth, finding: Finding | None) -> Paragraph:
-    symbol, role = MEMBER_STATE_SYMBOLS[row.state]
-    description = describe_member_state(row, state.view.now)
+    symbol, role = choose_member_symbol(state.assessment, row)
+    description = describe_member_state(state.assessment, row)
     if row.state is MemberState.HEALTHY and finding is not None:  # evidence of a fault follows
         symbol, role = SEVERITY_SYMBOLS[finding.severity]
         is_slow = finding.key == make_slow_member_key(row.member)

@@ -17,6 +17,7 @@ from etcdtui.ui.rendering.long_names import find_shared_prefix
 from etcdtui.ui.rendering.styled_text import Role
 
 if TYPE_CHECKING:
+    from etcdtui.model.assessment.assessment import Assessment
     from etcdtui.procedures.engine.events import Finished
 
 LEVEL_SYMBOLS = {
@@ -62,13 +63,16 @@ STEP_SYMBOLS = {
 STEP_WARNING_SYMBOL = ("▲", Role.WARN)  # a step that is done with a warning
 
 
-def describe_member_state(row: MemberHealth, now: float) -> str:
+def choose_member_symbol(assessment: Assessment, row: MemberHealth) -> tuple[str, Role]:
+    return ("▲", Role.WARN) if assessment.is_awaiting_quorum(row) else MEMBER_STATE_SYMBOLS[row.state]
+
+
+def describe_member_state(assessment: Assessment, row: MemberHealth) -> str:
     """Describe a member's state, as in "healthy" or "alarm NOSPACE", with its duration if that is known."""
     if row.state is MemberState.ALARM and row.status is not None:
         return f"alarm {' '.join(row.status.own_alarms)}"
-    if row.predates_monitoring:
-        return row.state.value
-    return f"{row.state.value} {row.format_problem_duration(now)}".strip()
+    duration = "" if row.predates_monitoring else row.format_problem_duration(assessment.view.now)
+    return f"{assessment.describe_state(row)} {duration}".strip()
 
 
 def describe_query_host(view: ClusterView) -> str:

@@ -6,13 +6,14 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
+from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
 from etcdtui.text import format_milliseconds, format_number, format_size, sanitize
 from etcdtui.ui.rendering.latency_bars import render_sparkline
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width
 from etcdtui.ui.rendering.symbols import (
     LEVEL_SYMBOLS,
-    MEMBER_STATE_SYMBOLS,
+    choose_member_symbol,
     describe_member_state,
     shorten_host_names,
 )
@@ -71,7 +72,7 @@ def render_member_table(state: ScreenState, width: int) -> list[Line]:
     rows = [
         [(title, Role.MUTED) for title in COLUMN_TITLES],
         *(
-            _list_cells(row, name, state.view.now)
+            _list_cells(state.assessment, row, name)
             for row, name in zip(members, list_short_names(state), strict=True)
         ),
     ]
@@ -98,14 +99,14 @@ def list_short_names(state: ScreenState) -> list[str]:
     return [short_names[name] for name in names]
 
 
-def _list_cells(row: MemberHealth, name: str, now: float) -> list[Span]:
-    symbol, role = MEMBER_STATE_SYMBOLS[row.state]
+def _list_cells(assessment: Assessment, row: MemberHealth, name: str) -> list[Span]:
+    symbol, role = choose_member_symbol(assessment, row)
     status = row.status if row.is_current else None
     read_seconds = row.endpoint.linearizable.last if row.endpoint and row.is_current else None
     name_role = Role.STRONG if row.role == "leader" else Role.PLAIN
     return [
         (name, name_role),
-        (f"{symbol} {describe_member_state(row, now)}", role),
+        (f"{symbol} {describe_member_state(assessment, row)}", role),
         (row.role, name_role) if row.role else NO_VALUE,
         _format_host_cell(row),
         (format_number(status.revision), Role.PLAIN) if status else NO_VALUE,
