@@ -264,7 +264,7 @@ def make_shared_options() -> SharedOptions:
         action="extend",
         default=suppress,
         help="read saved files instead of a cluster: a must-gather, the archive of etcdtui gather, "
-        "etcd's log, or the output of oc get -o yaml or etcdctl -w json; - is standard input",
+        "etcd's log, pasted output of oc, etcdctl or crictl, or a whole ticket; - is standard input",
     )
     return SharedOptions(cluster, json, events, metrics, keep, saved)
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from etcdtui import errors
@@ -184,15 +185,23 @@ _CAUSES = (
 )
 
 
-def find_cause(stderr: str) -> Problem | None:
+def find_cause(stderr: str, *, quotes: bool = True) -> Problem | None:
     """Return the most specific known cause, or None. Its message is a clause for a longer sentence."""
     lines = _extract_messages(stderr)
     for cause in _CAUSES:
         for line in lines:
             if cause.pattern.search(line):
-                message = f"{cause.message} ({_extract_reason(line)})" if cause.quote else cause.message
+                is_quoted = quotes and cause.quote
+                message = f"{cause.message} ({_extract_reason(line)})" if is_quoted else cause.message
                 return Problem(cause.fault, message, cause.hint, cause.on_query_host)
     return None
+
+
+def list_matches(line: str) -> Iterator[tuple[re.Match[str], Problem]]:
+    """Yield every known cause in one line, the most specific first."""
+    for cause in _CAUSES:
+        if match := cause.pattern.search(line):
+            yield match, Problem(cause.fault, cause.message, cause.hint, cause.on_query_host)
 
 
 def is_client_certificate_rejected(stderr: str) -> bool:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.cli.health.next_steps import format_manual_repair, format_next_steps
-from etcdtui.cli.health.status_text import format_evidence, origin_to_json, unread_to_json
+from etcdtui.cli.health.status_text import format_evidence, format_status, origin_to_json, unread_to_json
 from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
@@ -83,6 +83,8 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
             "saved": origin_to_json(view.origin),
         }
         print(json.dumps(document, indent=2))
+    elif view.origin is not None and view.origin.is_excerpt:  # It has no member that could be diagnosed.
+        print(*map(wrap_for_terminal, format_status(assessment)), sep="\n")
     else:
         lines = list(_format_diagnoses(view, diagnoses))
         for finding in findings:

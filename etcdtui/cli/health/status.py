@@ -118,11 +118,13 @@ def _choose_findings(options: argparse.Namespace, assessment: Assessment) -> tup
 def _review_logs(saved: SavedCluster | None) -> LogReview | None:
     if saved is None or not saved.logs:
         return None
+    if saved.view.origin and not saved.view.origin.has_hosts:
+        return saved.view.log_review
     from etcdtui.monitoring.logs.overview import read_log_review
     from etcdtui.monitoring.logs.saved_logs import SavedLogReader
 
     # The view in etcdtui's own archive is a live one, which has no review.
-    return saved.view.log_review or read_log_review(SavedLogReader(saved.logs))
+    return read_log_review(SavedLogReader(saved.logs))
 
 
 def _run_status_command(options: argparse.Namespace) -> int:

@@ -11,10 +11,11 @@ from etcdtui import text
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.cli.health.next_steps import format_next_steps, format_step_details
 from etcdtui.cli.name_fields import names_to_json
+from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.assessment.headline import describe_origin, format_member_count, format_reported_count
 from etcdtui.model.backups.locations import Backup, LocationView
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.pasted_health import get_pasted_state
@@ -23,7 +24,7 @@ from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.unread_sources import UnreadSource, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
+from etcdtui.model.findings.finding import NOT_READ_FINDING_KEY, Finding, Severity, group_findings_by_cause
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, lay_out_evidence, make_rows
@@ -180,15 +181,19 @@ def format_status(
         )
     label, level = assessment.headline
     name = text.sanitize(view.name)
-    yield ColouredText(
+    verdict = ColouredText(
         (name, Tone.STRONG), ": ", (label, _LEVEL_TONES[level]), f", {voters}" if voters else ""
     )
+    if view.origin is not None and view.origin.is_excerpt:
+        yield from _format_excerpt(assessment, verdict, log_review)
+        return
+    yield verdict
     if view.origin is not None:
         yield ColouredText((f"  {describe_origin(view)}", Tone.MUTED))
     is_confirmed_healthy = health.level is HealthLevel.HEALTHY and health.source == "etcd"
     if not is_confirmed_healthy:  # otherwise the summary only repeats the first line
         yield f"  {text.sanitize(health.summary)}"
-    yield from _format_member_table(health)
+    yield from _format_member_table(assessment)
     # A single step is shown with its finding.
     steps = assessment.next_steps if len(assessment.next_steps) > 1 else ()
     shared_run = find_shared_run(view)  # its next step says where it is
@@ -220,6 +225,46 @@ def format_status(
     yield from format_next_steps(steps)
 
 
+def _format_excerpt(assessment: Assessment, verdict: str, log_review: LogReview | None) -> Iterator[str]:
+    """Begin with what a paste or a log shows. That it allows no verdict is said last."""
+    health = assessment.health
+    has_verdict = health.level is not HealthLevel.UNKNOWN
+    if has_verdict:
+        yield verdict
+    is_quoting = any(finding.code is FindingCode.QUOTED_MESSAGE for finding in assessment.findings)
+    if health.source in ("output", "operator") and (has_verdict or not is_quoting):
+        yield f"  {text.sanitize(health.summary)}"
+    findings = sorted(group_findings_by_cause(assessment.findings), key=_rank_in_excerpt)
+    shown_steps: list[NextStep] = []
+    for finding in (finding for finding in findings if finding.code is not FindingCode.HEALTHY):
+        step, is_last = finding.step, finding.key == NOT_READ_FINDING_KEY
+        if is_last:
+            yield from _format_excerpt_log(assessment, log_review)
+        is_new_step = step is not None and not any(
+            shown.message.endswith(step.message) or (is_last and shown.command == step.command)
+            for shown in shown_steps
+        )
+        shown_steps += filter(None, [step])
+        evidence = tuple(row for row in finding.evidence if row.value != health.summary)
+        summary = f"{verdict}. {finding.summary}" if is_last and not has_verdict else finding.summary
+        yield from _format_finding(
+            replace(finding, summary=summary, evidence=evidence, is_step_shown=is_new_step)
+        )
+
+
+def _rank_in_excerpt(finding: Finding) -> tuple[bool, bool]:
+    return finding.code is FindingCode.NOT_READ, finding.key == NOT_READ_FINDING_KEY
+
+
+def _format_excerpt_log(assessment: Assessment, review: LogReview | None) -> Iterator[str]:
+    """Leave out a single event, which its finding has told."""
+    has_finding = any(finding.code is FindingCode.LOGGED_HARM for finding in assessment.findings)
+    if review is not None and review.start and (len(review.events) > 1 or not has_finding):
+        yield from _format_log_review(review)
+    if (origin := assessment.view.origin) is not None and not origin.is_file_time:
+        yield ColouredText((f"  {describe_origin(assessment.view)}", Tone.MUTED))
+
+
 def _format_log_review(review: LogReview) -> Iterator[str]:
     from etcdtui.procedures.reports.history.build import build_log_history  # only for saved files
 
@@ -238,7 +283,8 @@ def _format_log_review(review: LogReview) -> Iterator[str]:
     yield from format_evidence(tuple(rows), indent=6)
 
 
-def _format_member_table(health: ClusterHealth) -> Iterator[str]:
+def _format_member_table(assessment: Assessment) -> Iterator[str]:
+    health = assessment.health
     if not health.members or health.source == "output":  # A finding lists pasted members.
         return
     names = [text.sanitize(row.member.label, 60) for row in health.members]
@@ -253,12 +299,14 @@ def _format_member_table(health: ClusterHealth) -> Iterator[str]:
         db_size = text.format_size(row.status.db_size if row.status else None)
         yield ColouredText(
             f"  {name:<{name_width}} ",
-            (f"{row.state.value:<{state_width}}", _choose_member_tone(row)),
+            (f"{assessment.describe_state(row):<{state_width}}", _choose_member_tone(assessment, row)),
             f" {row.role or '–':<9} {version:<8} {db_size:>6} {_format_latency(row)}",
         )
 
 
-def _choose_member_tone(row: MemberHealth) -> Tone:
+def _choose_member_tone(assessment: Assessment, row: MemberHealth) -> Tone:
+    if assessment.is_awaiting_quorum(row):
+        return Tone.WARN
     if row.state is MemberState.HEALTHY:
         return Tone.GOOD
     return (

@@ -6,7 +6,7 @@ They are taken from etcd 3.4 to 3.6, and from the start-up program that OpenShif
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Generic, TypeVar
@@ -18,6 +18,7 @@ from etcdtui.model.logs.entries import LogEvent, WarningCategory
 
 _HARMFUL_WEIGHT = 40
 _CAPITAL_PATTERN = re.compile(r"(?<!\\)[A-Z]")  # in a pattern, unless it names a class of characters
+_ANCHOR_PATTERN = re.compile(r"(?<!\[)\^")
 _Meaning = TypeVar("_Meaning")
 
 
@@ -334,15 +335,28 @@ class _MessageIndex(Generic[_Meaning]):
             if (meaning := self._get_meaning(known)) is not None
         ]
 
+    @cached_property
+    def _unanchored_patterns(self) -> list[tuple[re.Pattern[str], _Meaning]]:
+        return [
+            (re.compile(_ANCHOR_PATTERN.sub("", known.pattern)), meaning) for known, meaning in self._patterns
+        ]
+
     def search(self, message: str) -> _Meaning | None:
         text = message.lower()
         return next((meaning for pattern, meaning in self._patterns if pattern.search(text)), None)
+
+    def list_matches(self, message: str) -> Iterator[tuple[re.Match[str], _Meaning]]:
+        """Yield the messages anywhere in a line, whose prefix may have any form."""
+        text = message.lower()
+        patterns = self._unanchored_patterns
+        return ((match, meaning) for pattern, meaning in patterns if (match := pattern.search(text)))
 
     def match_start(self, message: str) -> _Meaning | None:
         text = message.lower()
         return next((meaning for pattern, meaning in self._patterns if pattern.match(text)), None)
 
 
+MESSAGES = _MessageIndex[KnownMessage](lambda known: known)
 SYMPTOMS = _MessageIndex[Symptom](lambda known: known.symptom)
 CATEGORIES = _MessageIndex[WarningCategory](lambda known: known.category)
 EVENTS = _MessageIndex[LogEvent](lambda known: known.event)

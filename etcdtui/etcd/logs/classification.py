@@ -24,6 +24,8 @@ _VARIABLE_PATTERN = re.compile(r"\b(?:ETCD_\w+=\S*|[0-9a-f]{12,}\b|\d[\w.µ]*)")
 _GATEWAY_NOISE = "ignoring common name"  # etcd logs this for each query through its HTTP gateway.
 _SKIPPED_TRANSFER = "skipped leadership transfer"  # Each follower logs this when it stops.
 _CLOSED_CONNECTION_PATTERN = re.compile(r'rejected connection.*(?:: EOF$|error "EOF")')
+# Raft logs the loss of a leader as mere information, and so does etcd's text format a failed handshake.
+_FAULT_AS_INFORMATION_PATTERN = re.compile(r"lost leader|a new election|rejected connection.*(?:tls|x509): ")
 # Text without a level, such as that of the start-up script, and systemd's messages about a unit.
 _FAILURE_PATTERN = re.compile(r"^(?:error|failed|fatal)\b|: Failed with result|: Main process exited", re.I)
 _CRASH_MEANING = "The process stopped with this error."
@@ -78,8 +80,8 @@ def _infer_level(template: str) -> LogLevel:
 
 
 def _choose_category(level: LogLevel, template: str) -> WarningCategory | None:
-    if level < LogLevel.WARN and "lost leader" not in template and "a new election" not in template:
-        return None  # Raft logs the loss of a leader as mere information.
+    if level < LogLevel.WARN and not _FAULT_AS_INFORMATION_PATTERN.search(template):
+        return None
     title = sanitize(template.partition(": ")[0], _MAX_TITLE_CHARS)
     if category := CATEGORIES.search(template):
         return category

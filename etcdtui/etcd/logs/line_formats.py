@@ -41,6 +41,7 @@ _QUOTED_PATTERN = re.compile(r'"([^"\\]*(?:\\.[^"\\]*)*)"(.*)', re.DOTALL)
 _TRUNCATED_FIELD_PATTERN = re.compile(r'"([\w-]+)": ?"([^"\\]*(?:\\.[^"\\]*)*)')
 _EXPECTED_DURATION_PATTERN = re.compile(r'"expected-duration": ?"([^"]+)"')
 _HEARTBEAT_INTERVAL_PATTERN = re.compile(r"exceeded the (\S+) timeout for ")
+KLOG_PATTERN = re.compile(r"[IWEF]\d{4} ")  # of oc, an operator or the kubelet, but never of etcd
 PANIC_PREFIXES = ("panic: ", "fatal error: ", "unexpected fault address", "SIGQUIT: ", "SIGSEGV: ")
 
 

@@ -29,6 +29,7 @@ MAX_LINE_CHARS = 16_384  # Longer lines are cut.
 
 # The time that the kubelet or crictl adds. In the runtime's own files, P marks a line that continues.
 _PREFIX_PATTERN = re.compile(rf"({ISO_TIME})(?: std(?:out|err) ([FP]))?(?: |$)")
+UNDATED_PREFIX_PATTERN = re.compile(r"^std(?:out|err) F ")  # copied without its time
 # Older kubelets also add the time to each further piece of a line.
 _INNER_TIME_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-]\d\d:\d\d) ")
 _JSON_STRING = r'([^"\\]*(?:\\.[^"\\]*)*)"'
@@ -131,6 +132,8 @@ class LogParser:
                 line, self._unfinished_line = self._unfinished_line + line, ""
             elif f"{time_text[-1]} " in line:
                 line = _INNER_TIME_PATTERN.sub("", line)
+        elif line.startswith("std"):
+            line = UNDATED_PREFIX_PATTERN.sub("", line)
         return self._parse_line(line[:MAX_LINE_CHARS].rstrip(), at)
 
     def _parse_line(self, text: str, at: float | None) -> LogEntry | None:

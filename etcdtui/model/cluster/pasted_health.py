@@ -145,8 +145,12 @@ def _list_faults(pasted: PastedOutput) -> Iterator[str]:
         return
     if names := dict.fromkeys(row.name for row in pasted.list_failing(OutputKind.PODS, OutputKind.NODES)):
         yield f"Not ready: {join_with_and(list(names))}."
+    elif pasted.list_failing(OutputKind.CONTAINERS):
+        yield "A container of etcd has exited."
     elif pasted.list_failing(OutputKind.ERROR):
         yield "A command failed."
+    elif any(row.is_from_error for row in pasted.rows):
+        yield "A write was rejected, because the database is full."
     elif kinds := dict.fromkeys(row.kind.value for row in pasted.list_failing(*OutputKind)):
         yield f"There is a fault in {join_with_and(list(kinds))}."
     elif pasted.alarms:

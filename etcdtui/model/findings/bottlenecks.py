@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from etcdtui.advice_text import Advice, punctuate
 from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.measurements.harm import HarmLevel
 from etcdtui.model.cluster.measurements.slowness import is_cpu_starved
@@ -23,7 +24,6 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.slowness.bottlenecks import find_bottlenecks, find_shared_cause
 from etcdtui.model.diagnosis.slowness.profiled_member import ProfiledMember, list_profiled_members
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     Finding,

@@ -94,6 +94,7 @@ class FindingCode(PublicCode):
     API_INCOMPLETE = "api-incomplete", "the API answers, but some of its parts were not read", 6
     NOT_READ = "not-read", "a source was not read, so a fault there would be missed", 6
     LOGGED_HARM = "logged-harm", "saved logs show that clients were delayed or failed earlier", 5
+    QUOTED_MESSAGE = "quoted-message", "pasted text has a known message, which may be old", 3
     PASTED_OUTPUT = "pasted-output", "what pasted output shows, and what it cannot", 0
     OPERATOR_DISAGREES = "operator-disagrees", "the operator and etcd disagree on member health", 4
     NODES_DIFFER = "nodes-differ", "the member list does not match the control plane nodes", 4

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.evidence_rows import EvidenceRows, format_evidence_inline, make_rows
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 NO_LOGIN_FINDING_KEY = "no-host"  # key of the finding that no host lets us in
 NO_NETWORK_FINDING_KEY = "no-network"  # key of the finding that no host can be reached at all
 NO_HOSTS_FINDING_KEY = "api-no-hosts"  # key of the finding that only the API could have named a host
+NOT_READ_FINDING_KEY = "not-read"  # key of the finding that names the sources that were not read
 OPEN_RESTORE_KEY = "open-restore"  # in ``effect_of``, for a member that a restore has taken out of service
 SPLIT_CLUSTER_FINDING_KEY = "cluster-ids"  # key of the finding that a second cluster is running
 

@@ -6,17 +6,12 @@ from collections.abc import Iterator, Sequence
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import make_manual_step
+from etcdtui.model.cluster.alerts import ALERTS_BY_NAME, EXPLANATION_BY_ALERT
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.text import format_duration, join_with_and, sanitize
-
-# Keyed by Prometheus's alert name. Up to OpenShift 4.21, one alert covers both reads and writes.
-_ALERTS_BY_NAME: dict[str, tuple[Alert, ...]] = {alert.value: (alert,) for alert in Alert}
-_ALERTS_BY_NAME["etcdGRPCRequestsSlow"] = (Alert.READS_SLOW, Alert.WRITES_SLOW)
-_ALERTS_BY_NAME["etcdBackendQuotaLowSpace"] = (Alert.QUOTA,)  # up to OpenShift 4.9
 
 
 def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> Iterator[Finding]:
@@ -28,7 +23,7 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
     graphs_hint = view.hints.choose_wording("Press 5 for graphs.", "")
     for alert in view.prometheus.list_firing_alerts(view.now):
         name = sanitize(alert.name, 60)
-        known_alerts = _ALERTS_BY_NAME.get(alert.name, ())
+        known_alerts = ALERTS_BY_NAME.get(alert.name, ())
         help_topic = name if known_alerts else "alerts"
         for_members = f" for {sanitize(join_with_and(alert.members), 120)}" if alert.members else ""
         yield Finding(
@@ -36,7 +31,8 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
             f"alert-{name}",
             Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
             f"{name} is firing{for_members} (started {format_duration(view.now - alert.since)} ago).",
-            make_rows("Severity", f"{sanitize(alert.severity, 20) or 'none'}, in Prometheus"),
+            make_rows("Severity", f"{sanitize(alert.severity, 20) or 'none'}, in Prometheus")
+            + make_rows("Meaning", *dict.fromkeys(EXPLANATION_BY_ALERT[known][0] for known in known_alerts)),
             make_manual_step(Advice(graphs_hint, "What to do:", ShellCommand(f"etcdtui help {help_topic}"))),
             effect_of=tuple(finding.key for finding in rule_findings if finding.alert in known_alerts),
         )

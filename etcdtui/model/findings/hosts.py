@@ -11,6 +11,7 @@ from etcdtui.advice_text import punctuate
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.access_advice import advise_on_connection, is_network_down
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.certificate_expiry import (
     SIGNER_CRITICAL_DAYS,
     advise_signer_rotation,
@@ -30,7 +31,6 @@ from etcdtui.model.cluster.storage.disk_forecast import DiskForecast
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Trait, capitalize_summary, format_default_step, has_trait
 from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions, format_skew
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     NO_LOGIN_FINDING_KEY,

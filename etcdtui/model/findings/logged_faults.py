@@ -28,6 +28,7 @@ _CAUSE_BY_WARNING = {
 _CURE_BY_CODE = {
     "database-full": "Compact and defragment the database, and then disarm the NOSPACE alarm",
     "cluster-id-mismatch": "Find the member that was restored or bootstrapped on its own",
+    "disk-error": "Check the disk in the kernel's log, and how its file system is mounted",
     "clock-drift": "Check the time service on each host",
     "tls": "Check the certificates at both ends of that connection",
     warning_codes.PEER_UNREACHABLE: "Check that the peer runs, and that its port 2380 is reachable",
@@ -51,6 +52,10 @@ def make_fatal_fault_key(member: str) -> str:
     return f"logged-cause-{member}"
 
 
+def describe_last_seen(age: float) -> str:
+    return f"{format_duration(age)} before the collection" if age >= 1 else "at the end of the log"
+
+
 def check_logged_faults(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     if view.log_review is None or view.host_gap is None:
         return
@@ -63,19 +68,27 @@ def check_logged_faults(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
         if fault.member in diagnosed or fault.code == UNKNOWN_CATEGORY_CODE or not (cause or is_telling):
             continue
         fatal_key = make_fatal_fault_key(fault.member)
-        last_seen = f"{format_duration(age)} before the collection" if age >= 1 else "at the end of the log"
         yield Finding(
             FindingCode.LOGGED_HARM,
             fatal_key if fault.is_fatal else f"logged-{fault.code}-{fault.member}",
             Severity.WARNING if age <= RECENT_SECONDS else Severity.ADVICE,
             f"The log of {sanitize(fault.member, 100)} shows: {fault.title}.",
             make_rows("Log", fault.line)
-            + make_rows("Seen", f"{format_count(fault.count, 'time')}, last {last_seen}")
+            + make_rows("Seen", f"{format_count(fault.count, 'time')}, last {describe_last_seen(age)}")
             + make_rows("Meaning", fault.meaning),
             _choose_step(view, fault, cause),
             effect_of=() if fault.is_fatal else (_EPISODE_KEYS.get(fault.code, ""),),
             cause=cause,
         )
+
+
+def describe_harmless_cure(view: ClusterView, warning_code: str, symptom_name: str) -> str:
+    """Return the usual cure of a message, or "" if there is none, or if it may give up a member's data."""
+    cause = CAUSE_BY_SIGNATURE.get(symptom_name) or _CAUSE_BY_WARNING.get(warning_code)
+    if cause and cause.info.advice is RecommendedAction.REPLACE:
+        return ""
+    cure = STEP_BY_SIGNATURE.get(symptom_name) or _CURE_BY_CODE.get(warning_code, "")
+    return cure or (format_default_step(cause, view.hints) if cause else "")
 
 
 def _choose_step(view: ClusterView, fault: LoggedFault, cause: Cause | None) -> NextStep:

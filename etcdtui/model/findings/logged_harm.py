@@ -18,9 +18,9 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
-from etcdtui.model.findings.logged_faults import make_fatal_fault_key
+from etcdtui.model.findings.logged_faults import describe_last_seen, make_fatal_fault_key
 from etcdtui.model.sources.evidence_rows import EvidenceRow
-from etcdtui.text import format_count, format_duration, join_with_and, sanitize
+from etcdtui.text import format_count, join_with_and, sanitize
 
 RECENT_SECONDS = 24 * 3600.0  # Older harm is no warning about the present.
 MAX_LISTED_HARMS = 3
@@ -39,7 +39,7 @@ def check_logged_harm(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         yield _make_finding(view, "slowness", f"etcd on {_name_members(slow)} was slow", slow, step)
     if leaderless := [harm for harm in harms if harm.kind in _LEADER_KINDS]:
         step = "Check the leader's disk and CPU, and the network between the members, at that time."
-        summary = f"{_name_members(leaderless)} lost the leader"
+        summary = f"etcd on {_name_members(leaderless)} lost the leader"
         yield _make_finding(
             view, "leader", summary, leaderless, step, effect_of=("logged-slowness",) * bool(slow)
         )
@@ -61,6 +61,7 @@ def _make_finding(
 ) -> Finding:
     paths = view.origin.paths if view.origin else ()
     age = max(0.0, view.now - max(harm.end for harm in harms))
+    last_seen = describe_last_seen(age)
     is_warning = any(harm.is_severe and view.now - harm.end <= RECENT_SECONDS for harm in harms)
     listed = sorted(harms, key=lambda harm: (harm.is_severe, harm.end))[-MAX_LISTED_HARMS:]
     lines = [_describe_harm(harm) for harm in sorted(listed, key=lambda harm: harm.start)]
@@ -70,7 +71,7 @@ def _make_finding(
         FindingCode.LOGGED_HARM,
         f"logged-{key}",
         Severity.WARNING if is_warning else Severity.ADVICE,
-        f"{subject}, most recently {format_duration(age)} before the collection.",
+        f"{subject}, most recently {last_seen}.",
         tuple(lines),
         make_manual_step(
             Advice(

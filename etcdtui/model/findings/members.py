@@ -9,6 +9,7 @@ from etcdtui import text
 from etcdtui.advice_text import Advice, ShellCommand, upper_first
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.etcd_versions import can_lose_data_spontaneously, list_known_defects
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.health_rules import assess_cluster_health
@@ -25,7 +26,6 @@ from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.routine_rules import list_unread_routine_facts
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     SPLIT_CLUSTER_FINDING_KEY,

@@ -26,8 +26,16 @@ MAX_LISTED_ROWS = 9
 MAX_INDEX_GAP = 10_000  # etcdctl asks one member after the other, while the cluster keeps writing.
 SLOW_CHECK_SECONDS = 1.0
 HIGH_QUOTA_SHARE = 0.8
+_EXPLAINED_KINDS = (
+    OutputKind.PODS,
+    OutputKind.CONTAINERS,
+    OutputKind.NODES,
+    OutputKind.MACHINES,
+    OutputKind.ERROR,
+)
 _LABELS = {
     OutputKind.PODS: "Pod",
+    OutputKind.CONTAINERS: "Container",
     OutputKind.NODES: "Node",
     OutputKind.MACHINES: "Machine",
     OutputKind.OPERATORS: "Operator",
@@ -87,6 +95,8 @@ def _list_missing_outputs(pasted: PastedOutput) -> Iterator[tuple[str, str]]:
 
 def _describe_endpoint(endpoint: PastedEndpoint) -> str:
     state = "listed as started" if endpoint.is_started else ""
+    if endpoint.unknown_status:
+        state = f"listed as “{endpoint.unknown_status}”"
     if endpoint.has_passed:
         state = "passed its health check"
         state += f" in {format_milliseconds(endpoint.took)} ms" if endpoint.took else ""
@@ -132,6 +142,9 @@ def _report_failure(view: ClusterView, health: ClusterHealth, endpoint: PastedEn
 
 def _list_warning_signs(pasted: PastedOutput, endpoint: PastedEndpoint) -> Iterator[tuple[FindingCode, str]]:
     label = sanitize(endpoint.label, 100)
+    if endpoint.unknown_status and not endpoint.has_passed and not endpoint.fault:
+        summary = f"{label} is listed as “{endpoint.unknown_status}”, which etcdctl never prints."
+        yield FindingCode.STATE_UNKNOWN, summary
     leaders = [other for other in pasted.endpoints if other.is_leader]
     if endpoint in leaders[1:]:
         yield FindingCode.LEADERS_DIFFER, f"{label} is a second leader."
@@ -146,7 +159,7 @@ def _list_warning_signs(pasted: PastedOutput, endpoint: PastedEndpoint) -> Itera
 
 
 def _check_rows(view: ClusterView, pasted: PastedOutput) -> Iterator[Finding]:
-    for kind in (OutputKind.PODS, OutputKind.NODES, OutputKind.MACHINES, OutputKind.ERROR):
+    for kind in _EXPLAINED_KINDS:
         for row in pasted.list_failing(kind)[:MAX_LISTED_ROWS]:
             code, summary, step = _explain_row(view, row)
             severity = Severity.CRITICAL if kind is OutputKind.PODS and is_crashing(row) else Severity.WARNING
@@ -155,7 +168,8 @@ def _check_rows(view: ClusterView, pasted: PastedOutput) -> Iterator[Finding]:
                 f"pasted-{code}-{row.name}",
                 severity,
                 sanitize(summary),
-                make_rows("Connection", row.detail if kind is OutputKind.ERROR else ""),
+                make_rows("Meaning", row.meaning)
+                + make_rows("Connection", row.detail if kind is OutputKind.ERROR else ""),
                 step,
                 effect_of=(make_reported_member_key(row.name),),
             )
@@ -203,6 +217,12 @@ def _explain_row(view: ClusterView, row: PastedRow) -> tuple[FindingCode, str, N
         step = _make_step("Do not reboot other nodes. To find the cause, add the output of", command)
         state = "is failing" if is_crashing(row) else "is not ready"
         return FindingCode.POD_WAITING, f"The pod {row.name} {state} ({row.state}).", step
+    if row.kind is OutputKind.CONTAINERS:
+        command = "sudo crictl logs --tail=200 $(sudo crictl ps -aq --name '^etcd(-member)?$' | head -n 1)"
+        step = _make_step(
+            "Do not reboot other nodes. To find the cause, run this there, and add the output", command
+        )
+        return FindingCode.POD_WAITING, f"The container {row.name} has exited ({row.detail}).", step
     if row.kind is OutputKind.NODES:
         step = _make_step(
             "Check that it is powered on, and that its kubelet runs", f"oc describe node {name}"

@@ -11,6 +11,7 @@ from etcdtui.advice_text import Advice, punctuate
 from etcdtui.guidance.hints import ReadKey, explain_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.growth_rate import compute_growth_rate
 from etcdtui.model.cluster.measurements.harm import assess_harm, has_activity_since
@@ -33,7 +34,6 @@ from etcdtui.model.cluster.operators.operator_progress import (
 from etcdtui.model.cluster.storage.database_growth import estimate_growth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     Finding,

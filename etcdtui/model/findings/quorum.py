@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from etcdtui import text
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.control_plane_size import list_vacant_nodes
 from etcdtui.model.cluster.health import (
     ELECTION_SECONDS,
@@ -20,7 +21,6 @@ from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     NO_HOSTS_FINDING_KEY,
@@ -107,8 +107,9 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             make_manual_step(manager.hint, changes_nothing=True),
         )
     elif health.level is HealthLevel.UNKNOWN and view.host_gap is not None:
-        if view.log_review and any(check_logged_faults(view, health)):  # Their steps come first.
-            return
+        is_quoting = view.origin is not None and view.origin.is_excerpt and bool(view.origin.quotes)
+        if (is_quoting and health.source != "operator") or any(check_logged_faults(view, health)):
+            return  # Their steps come first.
         message = Advice(
             "Save the etcd operator's report too:", ShellCommand("oc get clusteroperator etcd -o yaml")
         )

@@ -12,13 +12,13 @@ from etcdtui import text
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.hints import HintStyle, cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.latency import RTT_ALERT_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
     get_recent_metrics,
 )
 from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     Finding,

@@ -11,7 +11,7 @@ from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.unread_sources import SourceKind, UnreadSource, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.findings.finding import NOT_READ_FINDING_KEY, Finding, Rule, Severity
 from etcdtui.model.problems.held_steps import make_answer_wait
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.unknown import UnknownReason, describe_unknown
@@ -74,7 +74,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
     errors = describe_unknown(source.unknown for source in sources if source.unknown.problem)
     yield Finding(
         FindingCode.API_INCOMPLETE if api_sources else FindingCode.NOT_READ,
-        "not-read",
+        NOT_READ_FINDING_KEY,
         Severity.WARNING if is_blind and is_api_needed else Severity.ADVICE,
         f"Not read: {describe_unknown((source.unknown for source in sources), brief=True)}.",
         make_rows("Error", errors) + make_rows("Note", *notes),
@@ -93,13 +93,18 @@ def _report_unsaved_sources(view: ClusterView, sources: Sequence[UnreadSource]) 
         subjects.append(format_count(len(minor), "minor part") + " of the API")
         evidence += make_rows("Minor parts", join_with_and([source.unknown.subject for source in minor]))
     summary = f"Not in {view.origin_label}: {join_with_and(list(dict.fromkeys(subjects)))}."
-    if view.origin and view.origin.pasted:
+    if view.origin and (view.origin.pasted or view.origin.is_excerpt):
         # A table shows a part of a source, and the finding on the paste says what to add.
         summary, evidence = f"Nothing was checked beyond what is in {view.origin_label}.", ()
-    step = Advice("To check the rest, run this on the live cluster:", view.hints.format_cli_command("status"))
-    return Finding(
-        FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, make_manual_step(step)
-    )
+    command = view.hints.format_cli_command("status")
+    step = make_manual_step(Advice("To check the rest, run this on the live cluster:", command))
+    if view.origin and view.origin.is_excerpt:
+        caution = "A quoted message may be old." if view.origin.quotes else ""
+        command = view.hints.format_cli_command("diagnose", "--ssh", "core@NODE")
+        step = make_manual_step(
+            Advice(caution, "Before you change anything, check the live cluster"), command
+        )
+    return Finding(FindingCode.NOT_READ, NOT_READ_FINDING_KEY, Severity.ADVICE, summary, evidence, step)
 
 
 def _has_own_finding(source: UnreadSource) -> bool:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.model.sources.pasted_output import PastedOutput
+from etcdtui.model.sources.quoted_message import QuotedMessage
 
 
 class OriginKind(StrEnum):
@@ -31,6 +32,8 @@ class Origin:
     left_out: tuple[str, ...] = ()  # a sentence for each part that is of another moment or kind
     is_file_time: bool = False  # the files state no time at all, so it is when they were written or copied
     pasted: PastedOutput | None = None
+    quotes: tuple[QuotedMessage, ...] = ()
+    is_excerpt: bool = False  # It has only pasted output, text or loose logs, and no object or whole answer.
 
     @property
     def has_hosts(self) -> bool:

@@ -20,6 +20,7 @@ class OutputKind(StrEnum):
     MACHINES = "oc get machines"
     CSRS = "oc get csr"
     OPERATORS = "oc get clusteroperators"
+    CONTAINERS = "crictl ps"
     REPORT = "the etcd operator's message"
     ERROR = "an error message"
 
@@ -32,6 +33,7 @@ class PastedEndpoint:
     hex_id: str | None = None
     name: str | None = None
     is_started: bool | None = None  # None unless it is in the member list
+    unknown_status: str | None = None  # in the member list, where etcdctl never prints it
     is_learner: bool | None = None
     is_leader: bool | None = None
     status_failure: str | None = None  # empty if it gave its status
@@ -89,6 +91,8 @@ class PastedRow:
     is_failing: bool = False
     concerns_etcd: bool = True  # unlike a worker, or the pod of an installer
     detail: str = ""
+    meaning: str = ""  # of an error
+    is_from_error: bool = False  # an alarm that no list has shown
 
 
 @dataclass(frozen=True, slots=True)

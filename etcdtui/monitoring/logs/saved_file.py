@@ -138,7 +138,7 @@ class SavedFileParser:
         return LogParser(
             sanitize(container.removesuffix("/etcd") or file_host, 100),
             self._reference_time or max(0.0, modified_at),
-            uses_journal_hosts=is_shared_journal,
+            uses_journal_hosts=is_shared_journal or log.uses_journal_hosts,
         )
 
 

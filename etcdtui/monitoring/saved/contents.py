@@ -9,19 +9,22 @@ from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import cache, partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from etcdtui.errors import ConfigError, UnexpectedOutput
 from etcdtui.etcd import etcdctl_output
 from etcdtui.model.cluster.measurements.prometheus_data import FiringAlert
 from etcdtui.model.sources.pasted_output import PastedOutput
+from etcdtui.model.sources.quoted_message import QuotedMessage
 from etcdtui.monitoring.logs.saved_file import READ_ERRORS
 from etcdtui.monitoring.saved.files import SavedFiles, format_path
+from etcdtui.monitoring.saved.kinds import DOCUMENT_SUFFIXES
 from etcdtui.monitoring.saved.pastes import load_pasted_output
+from etcdtui.monitoring.saved.quotes import collect_quotes
 from etcdtui.openshift.json_values import dict_at, text_at
 from etcdtui.openshift.must_gather.alerts import parse_firing_alerts
 from etcdtui.openshift.must_gather.collection_time import parse_timestamp_file
-from etcdtui.openshift.must_gather.documents import parse_documents
+from etcdtui.openshift.must_gather.documents import InvalidSyntax, parse_documents
 from etcdtui.openshift.must_gather.layout import FileRole
 from etcdtui.openshift.must_gather.members import EtcdInfo
 from etcdtui.openshift.must_gather.saved_api import SavedApi, guess_resource
@@ -36,6 +39,7 @@ _ETCD_INFO_PARSERS: dict[str, tuple[str, Callable[[str], Any]]] = {
     "endpoint_health": ("health", etcdctl_output.parse_endpoint_health),
     "alarm_list": ("alarms", etcdctl_output.parse_alarm_list),
 }
+_EXCERPT_REASON = "it quotes only a part of an object. To have one read, pass the whole output of oc get"
 _LONG_ID_PATTERN = re.compile(r'"(?:ID|member_id|cluster_id)": (\d{18,20})\b')
 _FIELDS_BY_COMMAND = {
     "member_list": {"header", "members"},
@@ -45,10 +49,20 @@ _FIELDS_BY_COMMAND = {
 }
 
 
-def load_contents(files: SavedFiles) -> tuple[SavedApi, EtcdInfo, PastedOutput | None]:
-    """Return the objects, etcdctl's answers and pasted output. Raises ConfigError if answers differ."""
+class Contents(NamedTuple):
+    api: SavedApi
+    info: EtcdInfo
+    has_documents: bool
+    pasted: PastedOutput | None
+    quotes: tuple[QuotedMessage, ...]
+
+
+def load_contents(files: SavedFiles) -> Contents:
+    """Raises ConfigError if answers differ."""
     api, answers = _load_documents(files)
     info = answers.info
+    has_documents = bool(files.known) or not api.is_empty or bool(answers.by_field)
+    quotes = collect_quotes(files, searches_documents=not has_documents)
     if files.select(FileRole.ETCD_INFO):
         reason = "has answers of etcdctl, and those of the must-gather were read instead."
     elif 0 < _find_highest_revision(info) < _find_last_change_of_etcd(api):
@@ -56,9 +70,10 @@ def load_contents(files: SavedFiles) -> tuple[SavedApi, EtcdInfo, PastedOutput |
     elif any(find_last_moment(paste.outputs) for paste in files.pastes.values()):
         reason = "has answers of etcdctl as JSON, which may be of an earlier moment."
     else:
-        return api, info, load_pasted_output(files, api, info)
+        return Contents(api, info, has_documents, load_pasted_output(files, api, info), quotes)
     files.left_out |= dict.fromkeys(answers.paths.values(), reason)
-    return api, _load_etcd_info(files), load_pasted_output(files, api, EtcdInfo())
+    info = _load_etcd_info(files)
+    return Contents(api, info, has_documents, load_pasted_output(files, api, EtcdInfo()), quotes)
 
 
 def load_objects_and_revision(files: SavedFiles) -> tuple[SavedApi, int]:
@@ -209,7 +224,10 @@ def _parse_file(
         content = files.read(path) if content is None else content
         return parse(content) if content.strip() else None
     except UnexpectedOutput as error:
-        files.report_unreadable(path, error.message)
+        text = files.texts.get(path)
+        is_in_prose = text and text.unread_lines and path.suffix.lower() not in DOCUMENT_SUFFIXES
+        is_excerpt = is_in_prose and isinstance(error, InvalidSyntax)
+        files.report_unreadable(path, _EXCERPT_REASON if is_excerpt else error.message)
     except READ_ERRORS as error:
         files.report_unreadable(path, describe_exception(error))
     return None

@@ -34,6 +34,7 @@ class SavedFiles:
     left_out: dict[Path, str] = field(default_factory=dict)  # the rest of a sentence about each
     problems: list[str] = field(default_factory=list)
     pastes: dict[Path, Paste] = field(default_factory=dict)  # loose files that have several parts
+    texts: dict[Path, Paste] = field(default_factory=dict)  # those that are searched for known messages
 
     def select(self, role: FileRole) -> Mapping[Path, GatherFile]:
         return {path: file for path, file in self.known.items() if file.role is role}

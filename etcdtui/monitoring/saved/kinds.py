@@ -32,7 +32,7 @@ class FileKind(Enum):
     LOG = "a log", "Pass it to the logs command by itself."
     ETCDCTL_TABLE = "a table of etcdctl with no readable row", "Run etcdctl again with -w json."
     OC_TABLE = "output of oc that etcdtui does not read", "Save the output of oc get -o yaml instead."
-    TEXT = "text in an unknown format", ""
+    TEXT = "text without a known output or message", ""
 
     def describe(self) -> str:
         """Return what follows a file's name in a message."""
@@ -40,6 +40,7 @@ class FileKind(Enum):
         return f"is {noun}. {step}".rstrip()
 
 
+DOCUMENT_SUFFIXES = (".yaml", ".yml", ".json")
 COMPRESSIONS = (FileKind.GZIP, FileKind.XZ, FileKind.BZIP2, FileKind.ZSTD)
 CONTAINERS = (FileKind.TAR, FileKind.ZIP, *COMPRESSIONS)
 TEXTS = (

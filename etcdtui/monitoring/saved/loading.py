@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
@@ -40,6 +41,14 @@ from etcdtui.text import describe_exception, join_with_and, sanitize
 
 # The steps are for the live cluster, where no key of this dashboard applies.
 _LIVE_CLUSTER_HINTS = HintStyle(())
+_INPUT_HINT = Advice(
+    "Pass a must-gather, etcd's log, or the output of these commands. Run the last two in an etcd pod:",
+    ShellCommand("oc get clusteroperator etcd -o yaml"),
+    ShellCommand("oc get pods -n openshift-etcd"),
+    ShellCommand("etcdctl member list -w table"),
+    ShellCommand("etcdctl endpoint status --cluster -w table"),
+)
+_UNNAMED_MEMBER = "this member"
 # No cluster can disable these, so a list without one of them is a selection.
 _REQUIRED_OPERATORS = frozenset(
     {
@@ -65,6 +74,7 @@ class SavedCluster:
 def load_saved_cluster(paths: Sequence[Path]) -> SavedCluster:
     """Read files, directories and archives. Raises EtcdTuiError if they say nothing about a cluster."""
     files, logs = _read_paths(paths, needs_logs=False)
+    logs = [_name_member(files, log) if log.source is None else log for log in logs]
     view = _load_own_view(files) or _build_view(paths, files, logs)
     return SavedCluster(replace(view, hints=_LIVE_CLUSTER_HINTS), logs)
 
@@ -86,6 +96,14 @@ def _read_paths(paths: Sequence[Path], *, needs_logs: bool) -> tuple[SavedFiles,
     )
 
 
+def _name_member(files: SavedFiles, log: SavedLog) -> SavedLog:
+    """The name of a ticket or of standard input is not that of a host."""
+    text = files.texts.get(log.path)
+    is_in_prose = text is not None and len(text.unread_lines) >= len(text.log_lines)
+    is_unnamed = log.host and len(files.logs) == 1 and (is_in_prose or log.path.name == "stdin")
+    return replace(log, host=_UNNAMED_MEMBER if is_unnamed else log.host, uses_journal_hosts=True)
+
+
 def _load_own_view(files: SavedFiles) -> ClusterView | None:
     """Return the view that etcdtui gather saved. If it is unreadable, the rest is still a must-gather."""
     for path in files.select(FileRole.OWN_VIEW):
@@ -102,7 +120,7 @@ def _load_own_view(files: SavedFiles) -> ClusterView | None:
 
 
 def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLog]) -> ClusterView:
-    api, info, pasted = contents.load_contents(files)
+    api, info, has_documents, pasted, quotes = contents.load_contents(files)
     recorded_time = contents.load_collection_time(files)
     if len(api.cluster_ids) > 1:
         message = f"The files are of {len(api.cluster_ids)} clusters."
@@ -111,7 +129,8 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
     if not stated_time and info.members is None:  # A log does not date etcdctl's answers.
         stated_time = find_logs_end_time([log for log in logs if log.belongs_to(LogSource.ETCD)])
     now = stated_time or min(
-        map(files.get_modification_time, (*files.known, *files.loose) or files.logs), default=0.0
+        map(files.get_modification_time, (*files.known, *files.loose) or files.logs or files.texts),
+        default=0.0,
     )
     pods = {text_at(pod, "metadata", "name"): pod for pod in api.list_objects("pods")}
     members = info.members or list_configured_members(list(pods.values()))
@@ -138,10 +157,11 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         prometheus=PrometheusData(Reading() if alerts is None else Reading(alerts, now)),
     )
     view = add_log_review(view, logs, files.problems.append)
-    if api.is_empty and members is None and view.log_review is None and not info.alarm_kinds and not pasted:
-        hint = "--from reads a must-gather, etcd's log, and the output of oc get and etcdctl."
+    has_evidence = members is not None or view.log_review is not None or info.alarm_kinds or pasted or quotes
+    is_other_log = bool(logs and stated_time)  # as of an operator; it is no mistake of the user
+    if api.is_empty and not (has_evidence or is_other_log):
         files.left_out |= dict.fromkeys(sorted(files.logs), FileKind.LOG.describe())
-        raise _make_nothing_found_error("objects of a control plane", hint, files)
+        raise _make_nothing_found_error("objects of a control plane or known messages", _INPUT_HINT, files)
     origin = Origin(
         kind,
         recorded_time is None,
@@ -151,6 +171,8 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         files.list_left_out(),
         is_file_time=not stated_time,
         pasted=pasted,
+        quotes=quotes,
+        is_excerpt=not has_documents,
     )
     view = replace(view, origin=origin)
     probes = {

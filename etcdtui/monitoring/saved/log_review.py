@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from etcdtui.etcd.logs.faults import list_fatal_faults
 from etcdtui.etcd.logs.graph_points import build_logged_history, states_database_size
+from etcdtui.etcd.logs.line_formats import KLOG_PATTERN
 from etcdtui.etcd.logs.review import review_log
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.logs.entries import LogEntry, LogLevel
@@ -39,7 +40,8 @@ def add_log_review(
         )
     for gap in gaps:
         on_problem(gap)
-    if not any(entry.has_own_time or entry.kind.level is LogLevel.FATAL for entry in entries):
+    own_entries = (entry for entry in entries if not KLOG_PATTERN.match(entry.text))
+    if not any(entry.has_own_time or entry.kind.level is LogLevel.FATAL for entry in own_entries):
         return view
     members = view.members.value.members if view.members.value else ()
     names_by_id = {member.hex_id: member.name for member in members if member.listed and member.name}

@@ -11,7 +11,7 @@ from pathlib import Path
 from etcdtui.errors import ConfigError
 from etcdtui.monitoring.saved import contents
 from etcdtui.monitoring.saved.files import SavedFiles, format_path
-from etcdtui.monitoring.saved.kinds import TEXTS, FileKind
+from etcdtui.monitoring.saved.kinds import DOCUMENT_SUFFIXES, TEXTS, FileKind
 from etcdtui.monitoring.saved.pastes import split_pastes
 from etcdtui.openshift.logs.saved_layout import find_place_in_layout, has_log_suffix
 from etcdtui.openshift.must_gather.collection_time import estimate_collection_time
@@ -57,6 +57,7 @@ def choose_moment(found: SavedFiles, *, needs_logs: bool) -> SavedFiles:
     if needs_logs or roots <= left_out.keys():
         files.logs |= _choose_other_logs(found, others, files.logs, takes_text=needs_logs)
         files.pastes |= {path: found.pastes[path] for path in sorted(files.logs) if path in found.pastes}
+    files.texts = {path: paste for path, paste in found.texts.items() if path not in left_out}
     files.left_out = left_out
     unused = {
         path: found.loose.get(path, FileKind.LOG)
@@ -115,7 +116,8 @@ def _drop_other_images(found: SavedFiles, groups: dict[Path, list[Path]]) -> Non
 
 def _may_hold_documents(found: SavedFiles, path: Path) -> bool:
     """Unknown text is parsed too if it was meant to be, so that its fault is named."""
-    is_meant = path in found.given or path.suffix.lower() in (".yaml", ".yml", ".json")
+    may_have_documents = path not in found.texts or found.texts[path].has_documents
+    is_meant = (path in found.given and may_have_documents) or path.suffix.lower() in DOCUMENT_SUFFIXES
     kind = found.loose.get(path)
     return kind is FileKind.DOCUMENTS or (
         kind is FileKind.TEXT and is_meant and not _may_hold_log(found, path)

@@ -59,6 +59,8 @@ def _record_paste(files: SavedFiles, path: Path, paste: Paste) -> None:
         files.pastes[path] = paste
     elif paste.start_script_line:
         files.pastes[path] = replace(paste, is_whole_log=True, unread_lines=[])
+    if path in files.pastes or path in files.given:
+        files.texts[path] = paste
 
 
 def select_log_content(files: SavedFiles, path: Path, *, keeps_text: bool) -> PackedFile | None:
@@ -89,8 +91,8 @@ def load_pasted_output(files: SavedFiles, api: SavedApi, answers: EtcdInfo) -> P
             notes = ["has output as text, and the must-gather was read instead. To read it, pass it alone."]
         else:
             outputs[format_path(path)] = paste.outputs[start:]
+        has_gaps |= bool(notes or paste.unread_lines)
         if notes:
-            has_gaps = True
             files.left_out[path] = " It ".join(filter(None, (files.left_out.get(path), *notes)))
     chosen = [output for group in outputs.values() for output in group]
     is_only_json = len(chosen) == len(outputs["the JSON"])
@@ -134,8 +136,8 @@ def _describe_gaps(paste: Paste, start: int) -> Iterator[str]:
             f"has output from line {paste.start_script_line} on that may date from etcd's start."
             " If it is current, pass it without the log."
         )
-    if paste.unread_lines:
-        yield f"has text that was not read in {_format_line_ranges(paste.unread_lines)}."
+    if numbers := [number for number in paste.unread_lines if number not in paste.quoted_lines]:
+        yield f"has text that was not read in {_format_line_ranges(numbers)}."
 
 
 def _format_line_ranges(numbers: Sequence[int]) -> str:

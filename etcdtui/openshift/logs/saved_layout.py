@@ -42,6 +42,7 @@ class SavedLog:
     host: str
     source: LogSource | None = None
     packed: PackedFile | None = field(default=None, compare=False)
+    uses_journal_hosts: bool = False  # for the lines that name one
 
     def belongs_to(self, source: LogSource) -> bool:
         if self.source is None:

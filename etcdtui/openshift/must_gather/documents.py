@@ -33,7 +33,7 @@ FOREIGN_LINE_PATTERN = re.compile(
 _INNER_FIELD_PATTERN = re.compile(r'^[ -]++"?[a-z]\w*"?:\s', re.MULTILINE)
 
 
-class _InvalidSyntax(UnexpectedOutput):
+class InvalidSyntax(UnexpectedOutput):
     """The text may still have documents among other lines."""
 
 
@@ -48,7 +48,7 @@ def parse_documents(content: bytes) -> list[Any]:
         text = f"\n{text}".replace(f"\n{indent[1]}", "\n")[1:]
     try:
         documents = _parse_json(text) if text.lstrip().startswith(("{", "[")) else _parse_yaml(text)
-    except _InvalidSyntax:
+    except InvalidSyntax:
         if not _DOCUMENT_START_PATTERN.search(text):
             raise
         documents = []
@@ -90,7 +90,7 @@ def _parse_yaml(text: str) -> list[Any]:
         return _build_values(yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
-        raise _InvalidSyntax(f"it is not valid YAML{f' near line {mark.line + 1}' if mark else ''}") from None
+        raise InvalidSyntax(f"it is not valid YAML{f' near line {mark.line + 1}' if mark else ''}") from None
 
 
 def _parse_json(text: str) -> list[Any]:
@@ -113,7 +113,7 @@ def _decode_json(text: str, start: int) -> tuple[Any, int]:
         return _JSON_DECODER.raw_decode(text, start)
     except (ValueError, RecursionError) as error:
         place = f" near line {error.lineno}" if isinstance(error, json.JSONDecodeError) else ""
-        raise _InvalidSyntax(f"it is not valid JSON{place}") from None
+        raise InvalidSyntax(f"it is not valid JSON{place}") from None
 
 
 def _build_values(events: Iterable[yaml.Event]) -> list[Any]:

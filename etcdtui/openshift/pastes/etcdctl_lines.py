@@ -30,7 +30,7 @@ _UNITS = ("B", "kB", "MB", "GB", "TB")
 _CELL_PATTERNS = {
     "ENDPOINT": r"\S*[:.]\S+|<\S+>",
     "ID": r"[\w*.<>…-]{1,32}",  # People mask IDs too.
-    "STATUS": "(?:un)?started",
+    "STATUS": "[A-Za-z][A-Za-z -]{0,20}",  # People edit it.
     "VERSION": r"\d\.\d\S{0,30}",
     "STORAGE VERSION": r"(?:\d\.\d\S{0,30})?",
     **dict.fromkeys(("HEALTH", "IS LEADER", "IS LEARNER"), "true|false"),
@@ -91,8 +91,14 @@ def _convert_row(row: Mapping[str, str]) -> EndpointLine | None:
     is_learner = _parse_flag(row.get("IS LEARNER"))
     if row.keys() >= {"STATUS", "NAME"}:
         urls = tuple(re.findall(r"[^\s,]+", row.get("CLIENT ADDRS") or row.get("PEER ADDRS", "")))
-        is_started = row["STATUS"] == "started"
-        return OutputKind.MEMBERS, PastedEndpoint(urls, hex_id, row["NAME"] or None, is_started, is_learner)
+        status = row["STATUS"]
+        member = PastedEndpoint(
+            urls, hex_id, row["NAME"] or None, status != "unstarted", is_learner=is_learner
+        )
+        if status in ("started", "unstarted"):
+            return OutputKind.MEMBERS, member
+        is_member = hex_id and "://" in row.get("PEER ADDRS", "")
+        return (OutputKind.MEMBERS, replace(member, unknown_status=status)) if is_member else None
     if not row.keys() >= {"ENDPOINT", "VERSION"}:
         return None
     numbers = {column: int(row[column]) for column in _RAFT_COLUMNS[2:5] if column in row}

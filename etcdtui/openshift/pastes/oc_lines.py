@@ -1,4 +1,4 @@
-"""Parses single lines of oc get. grep drops the header, so the form of its cells identifies a row."""
+"""Parses lines of oc get and crictl ps. grep drops the header, so the form of its cells identifies a row."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from etcdtui.model.sources.pasted_output import OutputKind, PastedRow
 HEADER_PATTERN = re.compile(
     r"(?:NAMESPACE )?NAME (?:READY STATUS|STATUS ROLES|PHASE|(?:INSTANCE )?STATE TYPE"
     r"|VERSION AVAILABLE PROGRESSING (?:DEGRADED|FAILING)|AGE (?:SIGNERNAME|REQUESTOR))\b"
+    r"|CONTAINER(?: ID)? IMAGE CREATED STATE NAME\b"
 )
 _NAME = r"(?:[a-z.]+/)?(?P<name>[\w.*<>-]+)"
 _POD_PATTERN = re.compile(
@@ -34,6 +35,11 @@ _CSR_PATTERN = re.compile(r"(?P<name>\S+) \d\w*[smhd] .*system:.* (?P<state>Pend
 _OPERATOR_PATTERN = re.compile(
     rf"{_NAME}(?: \d\.\S+)?(?P<state>(?: (?:True|False|Unknown)){{3}})(?: \d\w*)?(?: (?P<message>.*))?$"
 )
+_CONTAINER_PATTERN = re.compile(
+    r"[0-9a-f]{12,64} \S+ (?P<age>[\w ]{3,30} ago) (?P<state>Running|Exited|Created|Unknown) (?P<name>\S+)"
+    r" (?P<attempt>\d{1,9})(?: [0-9a-f]{12,64}(?: (?P<pod>\S+))?|$)"
+)
+_STATE_FILTER_PATTERN = re.compile(r"--state|ps .*-s |(?i:grep.* \W?exit)")
 _REPORT_PATTERN = re.compile(
     r"""(?:^|EtcdMembers(?:Available|Degraded): |[Mm]essage"?: )['"]?"""
     r"(?P<text>(?:(?P<up>\d) of )?(?P<all>\d) members are available"
@@ -43,6 +49,8 @@ _REPORT_PATTERN = re.compile(
 
 def parse_oc_line(line: str, context: str) -> PastedRow | None:
     """``line`` has single spaces. ``context`` is the command and the header above it."""
+    if match := _CONTAINER_PATTERN.match(line):
+        return _convert_container(match, context)
     if match := _POD_PATTERN.match(line):
         is_ready = match["state"] == "Running" and match["ready"] == match["all"]
         is_own = match["namespace"] in (None, "openshift-etcd", "kube-system")
@@ -61,6 +69,17 @@ def parse_oc_line(line: str, context: str) -> PastedRow | None:
     if match := _CSR_PATTERN.match(line):
         return PastedRow(OutputKind.CSRS, match["name"], match["state"], match["state"] == "Pending")
     return _parse_machine(line, context)
+
+
+def _convert_container(match: re.Match[str], context: str) -> PastedRow:
+    """Init containers exit normally, and each restart leaves an exited one beside the new one."""
+    name, pod = match["name"], match["pod"] or ""
+    is_etcd = name in ("etcd", "etcd-member") and not re.fullmatch(r"etcd-\d", pod)  # of a hosted cluster
+    is_watched = is_etcd and not _STATE_FILTER_PATTERN.search(context)
+    detail = f"created {match['age'].lower()}, restarts: {match['attempt']}"
+    label = f"{name} in {pod}" if pod else name
+    is_failing = is_watched and match["state"] == "Exited"
+    return PastedRow(OutputKind.CONTAINERS, label, match["state"], is_failing, is_etcd, detail)
 
 
 def _parse_machine(line: str, context: str) -> PastedRow | None:

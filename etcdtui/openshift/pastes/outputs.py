@@ -25,6 +25,11 @@ class Output:
     is_whole: bool = False
     follows_change: bool = False  # a command since the previous output has changed the cluster
 
+    @property
+    def printed_kind(self) -> OutputKind:
+        is_error = self.rows and all(row.is_from_error for row in self.rows.values())
+        return OutputKind.ERROR if is_error else self.kind
+
     def list_faults(self) -> list[str]:
         faults = [f"{endpoint.label} {endpoint.fault}" for endpoint in self.endpoints if endpoint.fault]
         faults += [f"alarm {alarm}" for endpoint in self.endpoints for alarm in endpoint.alarms]
@@ -91,7 +96,7 @@ def combine_outputs(outputs: Sequence[Output], *, has_gaps: bool) -> PastedOutpu
             else:
                 endpoints.append(endpoint)
     rows = {(row.kind, row.name): row for output in outputs for row in output.rows.values()}
-    kinds = tuple(dict.fromkeys(output.kind for output in outputs))
+    kinds = tuple(dict.fromkeys(output.printed_kind for output in outputs))
     has_all_members = any(output.is_whole for output in lists)
     return PastedOutput(kinds, tuple(endpoints), tuple(rows.values()), has_all_members, has_gaps)
 
@@ -112,7 +117,9 @@ def convert_answers(info: EtcdInfo) -> Iterator[Output]:
     """Yield etcdctl's JSON answers in the form of its tables."""
     if info.members:
         members = [
-            PastedEndpoint(m.client_urls or m.peer_urls, m.hex_id, m.name or None, m.started, m.learner)
+            PastedEndpoint(
+                m.client_urls or m.peer_urls, m.hex_id, m.name or None, m.started, is_learner=m.learner
+            )
             for m in info.members.members
         ]
         yield Output(OutputKind.MEMBERS, endpoints=members, is_whole=True)

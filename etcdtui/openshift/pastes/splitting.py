@@ -5,9 +5,12 @@ from __future__ import annotations
 import re
 import time
 from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from typing import NamedTuple
 
-from etcdtui.etcd.logs.line_formats import PANIC_PREFIXES
-from etcdtui.etcd.logs.parser import LogParser
+from etcdtui.etcd import stderr_causes
+from etcdtui.etcd.logs.line_formats import KLOG_PATTERN, PANIC_PREFIXES
+from etcdtui.etcd.logs.parser import UNDATED_PREFIX_PATTERN, LogParser
 from etcdtui.model.sources.pasted_output import OutputKind, PastedEndpoint, PastedRow
 from etcdtui.openshift.must_gather.documents import FOREIGN_LINE_PATTERN
 from etcdtui.openshift.pastes import etcdctl_lines, oc_lines
@@ -16,6 +19,7 @@ from etcdtui.openshift.pastes.outputs import Output, get_address, is_same_member
 MAX_OUTPUTS = 200  # These two are compared in pairs. Further ones count as unread.
 MAX_ENDPOINTS = 500
 _MAX_ROW_CHARS = 2000
+_MAX_HEADER_CHARS = 300  # of a line in a log
 _ESCAPE_PATTERN = re.compile(r"\x1b\[[\d;?]*[A-Za-z]|\x1b\][^\x07\x1b\n]*\x07|[\ufeff\u200b\x1a]")
 _QUOTE_PATTERN = re.compile(r"^ *(?:>(?: |$))+")
 _FENCE_PATTERN = re.compile(r"(?:```+|~~~+)[\w -]*|\{(?:code|noformat)[^}]*\}|</?(?:pre|code)>|-{3,}")
@@ -35,7 +39,8 @@ _CHANGE_RESULT_PATTERN = re.compile(r"Member \w+ (?:added|removed|promoted|updat
 _YAML_START_PATTERN = re.compile(r"(?:apiVersion|kind|items|metadata):(?: |$)")
 _JSON_START_PATTERN = re.compile(r'(?:\[ *)?\{ *(?:$|"(?!level")|\})|\[$')
 _JSON_PART_PATTERN = re.compile(r'\s*(?:["\]}]|\{$|\{ *"(?!level")|[\d.-]+,?$|$)')
-_KLOG_PATTERN = re.compile(r"[IWEF]\d{4} ")  # of oc or an operator
+# etcd's JSON, its text format, and its lines in the journal
+_ETCD_LOG_PATTERN = re.compile(r'"level": ?"\w+".*"msg"|\d [TDINWEC] \| |^raft\d| etcd\[\d+\]: ')
 _ALARM_PATTERN = re.compile(r"(?:^|^memberID: ?\S+ |\|.*)alarm: ?(NOSPACE|CORRUPT)(?:$| ?[,|])")
 _ERROR_PATTERN = re.compile(
     r"(?i:error)\b.*(?:etcdserver: |unhealthy cluster)|Unable to connect to the server"
@@ -53,6 +58,19 @@ _DIAL_PATTERN = re.compile(r"dial tcp (\S+): (?:connect: )?([a-z/ ]+)")
 _HANDSHAKE_PATTERN = re.compile(r'/([^/"]+)","(?:attempt|method|peer).*?((?:x509|tls): [^"\\]+)')
 
 
+class LineRole(Enum):
+    TEXT = auto()
+    DOCUMENT = auto()
+    LOG = auto()
+    ETCD_LOG = auto()
+
+
+class OtherLine(NamedTuple):
+    number: int
+    text: str
+    role: LineRole
+
+
 @dataclass
 class Paste:
     outputs: list[Output] = field(default_factory=list)
@@ -63,6 +81,8 @@ class Paste:
     is_log_indented: bool = False
     has_commands: bool = False
     unread_lines: list[int] = field(default_factory=list)  # their numbers
+    other_lines: list[OtherLine] = field(default_factory=list)  # all that are no row of an output
+    quoted_lines: set[int] = field(default_factory=set)  # the numbers of those that have a known message
     has_unread_fault: bool = False
     is_whole_log: bool = False  # The log reader takes all of its lines.
     start_script_line: int = 0  # of output that was taken for that of etcd's start script
@@ -107,6 +127,7 @@ class _Splitter:
         self._number = number
         if self._continue_document(raw) or self._start_document(raw):
             self.paste.document_lines.append(raw.removeprefix(self._indent))
+            self._keep_line(raw, LineRole.DOCUMENT)
             self._has_printed = True
             if raw.startswith(f"{self._indent}#"):
                 self._note_unread_fault(raw[:_MAX_ROW_CHARS])
@@ -116,7 +137,11 @@ class _Splitter:
         self.paste.document_lines.append("$" if is_read else raw.removeprefix(self._indent))
         if not is_read:
             self.paste.unread_lines.append(number)
+            self._keep_line(raw, LineRole.TEXT)
             self._is_unbroken = False
+
+    def _keep_line(self, raw: str, role: LineRole) -> None:
+        self.paste.other_lines.append(OtherLine(self._number, _URL_CREDENTIALS_PATTERN.sub("", raw), role))
 
     def _note_unread_fault(self, line: str) -> None:
         if _FAULT_PATTERN.search(_SEARCH_PATTERN.sub("", line)):
@@ -158,16 +183,20 @@ class _Splitter:
         is_continued = self._command.endswith("\\") and not self._has_printed and not _is_log_line(line)
         if is_continued or _PROMPT_PATTERN.match(line) or _BARE_COMMAND_PATTERN.match(line):
             self._note_unread_fault(line)
+            self._keep_line(_SEARCH_PATTERN.sub("", line), LineRole.TEXT)  # It may be a heading.
             self._read_command(line)
             return True
         self._has_printed = True
+        line = UNDATED_PREFIX_PATTERN.sub("", line)
         is_dated = _is_log_line(raw.lstrip())
-        report = None if is_dated or _KLOG_PATTERN.match(line) else oc_lines.parse_member_report(line)
+        report = None if is_dated or KLOG_PATTERN.match(line) else oc_lines.parse_member_report(line)
         self._is_in_stack = line.startswith(PANIC_PREFIXES) or (was_in_stack and not is_dated and not report)
         if is_dated or self._is_in_stack:
             self.paste.is_log_indented |= raw[0].isspace() and not self.paste.log_lines
             is_frame = was_in_stack and not is_dated and ".go:" in line
             self.paste.log_lines.append("\t" * is_frame + raw.strip().strip("`"))
+            is_own = self._is_in_stack or _ETCD_LOG_PATTERN.search(line[:_MAX_HEADER_CHARS])
+            self._keep_line(raw, LineRole.ETCD_LOG if is_own else LineRole.LOG)
             return True
         if report:
             self._output = None
@@ -253,9 +282,11 @@ class _Splitter:
         if _CHANGE_PATTERN.search(self._command):
             self.paste.last_change_line = 0
         if "database space exceeded" in line:
-            return self._add_row(make_alarm_row("NOSPACE"))
+            return self._add_row(replace(make_alarm_row("NOSPACE"), is_from_error=True))
         detail = "; ".join(map(": ".join, self._dial_errors.items()))
-        return self._add_row(PastedRow(OutputKind.ERROR, line, line, is_failing=True, detail=detail))
+        cause = stderr_causes.find_cause(f"{detail}\n{line}", quotes=False)
+        row = PastedRow(OutputKind.ERROR, line, line, is_failing=True, detail=detail)
+        return self._add_row(replace(row, meaning=cause.message) if cause else row)
 
     def _add_endpoint(self, kind: OutputKind, endpoint: PastedEndpoint) -> bool:
         self._endpoint_count += 1
@@ -276,7 +307,8 @@ class _Splitter:
 
     def _add_row(self, row: PastedRow) -> bool:
         if output := self._open_output(row.kind):
-            output.rows[row.name] = row
+            is_older = row.kind is OutputKind.CONTAINERS and row.name in output.rows  # The newest is first.
+            output.rows[row.name] = output.rows[row.name] if is_older else row
         return output is not None
 
     def _open_output(self, kind: OutputKind) -> Output | None:
@@ -297,5 +329,5 @@ class _Splitter:
 def _is_log_line(line: str) -> bool:
     if line.startswith("[pod/"):
         return True
-    entries = [] if _KLOG_PATTERN.match(line) else LogParser("", time.time()).parse([line.strip("`")])
+    entries = [] if KLOG_PATTERN.match(line) else LogParser("", time.time()).parse([line.strip("`")])
     return any(entry.has_own_time for entry in entries)

@@ -25,6 +25,7 @@ from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
+from etcdtui.openshift.script_errors import ETCDCTL_BUSY_ERROR
 from etcdtui.procedures.backup import checks, host_selection, verified_copies
 from etcdtui.procedures.backup.decision import BackupDecision, Retention
 from etcdtui.procedures.backup.downloads import download
@@ -32,7 +33,7 @@ from etcdtui.procedures.backup.downloads.local_copy import make_local_copy_condi
 from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE, build_forced_backup_script
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
 from etcdtui.procedures.backup.reboot_answer import REBOOT_STEP_TITLE, make_answer_step, probe_during
-from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR, make_error_explainer
+from etcdtui.procedures.backup.script_errors import make_error_explainer
 from etcdtui.procedures.backup.second_node import (
     choose_second_node,
     explain_missing_copy,

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.openshift.script_errors import RESTORE_SCRIPT_ERRORS
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.journal.reader import OUTPUT_TAIL_CHARS
 from etcdtui.procedures.restore.decision import RestoreTargets
@@ -22,17 +23,6 @@ _PROGRESS_LINE_PATTERN = re.compile(
     r"(\.+|\.*complete|\.\.\.stopping .*|(Waiting for|Moving|removing|replacing|starting) .*|"
     r"static-pod-resources/\S+|\{.*\})\Z"
 )
-
-KNOWN_ERRORS = {
-    "This script must be run as root": "sudo did not run it as root",
-    "required dependencies not found": "etcd's static pod was never installed on this host",
-    "Path to the directory containing backup files is required": "the backup directory does not exist",
-    "Backup integrity verification failed": "the host's own check of the snapshot failed",
-    "cannot stat '/bin/etcdctl'": "it could not get its tools from etcd's image, which may have to be pulled",
-    "Text file busy": "it could not update the host's etcdctl, because another program is running it",
-    "is not empty, please review": "etcd's data directory contains other files, which block the restore",
-    "failed to create restore pod yaml": "neither the backup nor the host has the restore pod's manifest",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +89,7 @@ def parse_script_progress(output: str) -> ScriptProgress:
             completed = True
         elif match := _STARTING_PATTERN.match(line):
             started_pods.append(match[1])
-        for marker, meaning in KNOWN_ERRORS.items():
+        for marker, meaning in RESTORE_SCRIPT_ERRORS.items():
             if marker in line:
                 error = meaning
         if line.endswith("do not exist") or line.endswith("does not exist") or " does not exist in " in line:

@@ -74,6 +74,8 @@ QUOTA_LOG = (
     'May 06 11:00:10 cp-a etcd[7]: {"level":"warn","ts":"2022-05-06T11:00:10.000+0200",'
     '"msg":"failed to apply request","error":"etcdserver: no space"}\n'
 )
+EXITED = f"{'1a' * 7}   {'9f' * 7}   2 minutes ago   Exited   etcd   31   {'3c' * 7}   etcd-cp-a\n"
+RUNNING = EXITED.replace("Exited", "Running")
 HEALTHY = MEMBERS + STATUS + make_health()
 # The paste, its headline, and what the answer must say
 CASES = {
@@ -164,8 +166,8 @@ CASES = {
     "pods and log": (f"{PODS}$ oc logs etcd-cp-c\n{PANIC}", "DEGRADED", "database corrupt"),
     "lone leader": (make_silence("bc") + make_status("a"), "DEGRADED", "claims to lead, but no majority"),
     "followed leader": (ONE_SILENT, "DEGRADED", "still has a leader"),
-    "fault at prompt": (f"{HEALTHY}sh-5.1# {ALARM}", "UNKNOWN", "not read in line 19."),
-    "fault after backslash": (f"{HEALTHY}$ oc logs \\\n{PANIC}", "UNKNOWN", "not read in line 20."),
+    "fault at prompt": (f"{HEALTHY}sh-5.1# {ALARM}", "UNKNOWN", "database at its quota"),
+    "fault after backslash": (f"{HEALTHY}$ oc logs \\\n{PANIC}", "UNKNOWN", "database corrupt"),
     "fault in comment": (f"{HEALTHY}# {REPORT}", "UNKNOWN", "not read in line 19."),
     "comment after YAML": (f"{HEALTHY}{OPERATOR}# {REPORT}", "UNKNOWN", "not read in line 28."),
     "search for fault": (f"{HEALTHY}$ oc get nodes | grep NotReady\n", "HEALTHY", "3/3"),
@@ -176,6 +178,26 @@ CASES = {
     "only disarmed": (f"$ etcdctl alarm disarm\n{ALARM}{STATUS}", "UNKNOWN", "NOSPACE had been raised"),
     "bare panic": (PANIC, "UNKNOWN", "replace the member, if"),
     "journal": (QUOTA_LOG, "UNKNOWN", "2022-05-06 09:00"),
+    "edited status": (
+        MEMBERS.replace("started | cp-c", "unreachable | cp-c"),
+        "UNKNOWN",
+        "cp-c is listed as “unr",
+    ),
+    "panic without its time": (f"stderr F {PANIC}", "UNKNOWN", "database corrupt"),
+    "exited container": (
+        EXITED + RUNNING,
+        "UNKNOWN",
+        "etcd in etcd-cp-a has exited (created 2 minutes ago, re",
+    ),
+    "restarted container": (RUNNING + EXITED, "UNKNOWN", "show no fault of etcd"),
+    "only exited containers": (f"$ crictl ps --state exited\n{EXITED}", "UNKNOWN", "show no fault of etcd"),
+    "init container": (EXITED.replace(" etcd ", " setup "), "UNKNOWN", "show no fault of etcd"),
+    "rejected write": (
+        "Error: etcdserver: mvcc: database space exceeded\n",
+        "NO WRITES",
+        "Read: an error mess",
+    ),
+    "error with a cause": ("Error: etcdserver: no leader\n", "UNKNOWN", "it has no leader"),
     "start script": (MEMBER_ROWS + "Error: unhealthy cluster\n" + QUOTA_LOG, "UNKNOWN", "disarm the NOSPACE"),
 }
 VARIANTS = (

@@ -15,7 +15,7 @@ from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.text import sanitize
 
 RESTART_OPERATOR_COMMAND = "oc delete pod -n openshift-etcd-operator -l app=etcd-operator"
-_GUARD_MESSAGES = (
+GUARD_MESSAGES = (
     "can't evaluate whether quorum is safe",
     "due to insufficient quorum",
     "CheckSafeToScaleCluster found",
@@ -312,7 +312,7 @@ def format_log_command(operator: str) -> str:
 
 def get_meaning(condition: OperatorCondition) -> ConditionMeaning:
     """Before 4.18, each controller that would cause a revision reports the guard in its own condition."""
-    if any(refusal in condition.message for refusal in _GUARD_MESSAGES):
+    if any(refusal in condition.message for refusal in GUARD_MESSAGES):
         return GUARD_REFUSAL
     return next((row for row in MEANINGS if condition.type.startswith(row.prefixes)), _UNKNOWN)
 

@@ -17,9 +17,9 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.storage.surviving_data import find_newest_survivor
 from etcdtui.openshift.restore_scripts import HostReport
+from etcdtui.openshift.script_errors import ETCDCTL_BUSY_ERROR
 from etcdtui.procedures.backup import verify_on_host
 from etcdtui.procedures.backup.forced_backup import build_forced_backup_script
-from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory

@@ -1,0 +1,207 @@
+"""Finds the messages that etcdtui knows in any text, with the tables that serve a live cluster."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import chain
+
+from etcdtui.advice_text import Advice
+from etcdtui.etcd import stderr_causes
+from etcdtui.etcd.logs import catalogue, categories
+from etcdtui.etcd.logs.crashes import Crash, judge_crash
+from etcdtui.etcd.logs.quotes import quote_log_text
+from etcdtui.model.cluster.alerts import ALERTS_BY_NAME, EXPLANATION_BY_ALERT
+from etcdtui.model.cluster.operators import degraded_conditions
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorCondition
+from etcdtui.model.sources.quoted_message import QuotedMessage, QuoteKind
+from etcdtui.openshift.script_errors import BACKUP_SCRIPT_ERRORS, RESTORE_SCRIPT_ERRORS
+from etcdtui.redaction import redact_text
+
+# Many patterns take more than linear time in the length of a line, so a long one is searched in parts.
+_PART_CHARS = 600
+_OVERLAP_CHARS = 200
+_MIN_MESSAGE_CHARS = 6
+_CONTEXT_CHARS = 80  # that are quoted before a match
+_QUOTE_CHARS = 220
+_BACKUP_SCRIPT = "cluster-backup.sh"
+_CONDITION_PATTERN = re.compile(r"(?<![\w-])([A-Za-z][A-Za-z-]{2,60}Degraded)\b")
+_ALERT_PATTERN = re.compile(r"\b[Ee]tcd([A-Z][A-Za-z]{5,40})\b")
+# Every condition is listed with its type, also while it is false.
+_TYPE_FIELD_PATTERN = re.compile(r"""[Tt]ype\\?"?: *\\?["']?$|\bFalse +$""")
+_NO_FAULT_PATTERN = re.compile(
+    r": (?:All master node\S* are ready|No unhealthy members)|\W+(?:is |was )?[Ff]alse\b"
+)
+# An event also quotes the former message, and that of a condition that has ended.
+_QUOTED_TEXT = r'"(?:[^"\\]|\\.){0,4000}+"'
+_FORMER_TEXT_PATTERN = re.compile(
+    rf" changed from {_QUOTED_TEXT} to |Degraded changed from True to False \({_QUOTED_TEXT}"
+)
+# Such a line is about something else, unless it names etcd.
+_OTHER_PROGRAM_PATTERN = re.compile(r"\b[IWEF]\d{4} [\d:.]{8}|\bsshd(?:-session)?\[|^(?:Note|NOTE): ")
+_CRASH_PATTERN = re.compile(r"\b(?:panic|fatal error|wal(?:pb)?|snap|mvcc|freepages): |\bfailed to \w+ ")
+_DATA_PATH_PATTERN = re.compile(r"/var/lib/etcd|/member\b|\.etcd\b|data.dir")
+_ETCD_PATTERN = re.compile(r"etcd|raft|:23(?:79|80)\b", re.IGNORECASE)
+# A phrase of only these words is also ordinary English, so it counts only where a message begins.
+_EVERYDAY_PATTERN = re.compile(
+    r"(?:(?:a|access|active|alert|allowed|already|bad|by|certificate|changed|closed|connection|deadline|denied"
+    r"|deprecated|disk|error|exceeded|expired|failed|file|get|has|host|in|incompatible|invalid|is|issued|large"
+    r"|leader|locked|locks|lost|memory|name|network|no|not|of|opening|operation|out|peer|permission|quorum"
+    r"|quota|refused|request|required|reset|route|self|signed|stats|such|timed|to|too|unreachable|valid"
+    r"|version|yet)(?:[ -]|$))+",
+    re.IGNORECASE,
+)
+_MESSAGE_START_PATTERN = re.compile(r"""(?:^|[:"'`“‘(=|\]>]|\dZ(?: std\w+ [FP])?) *$""", re.IGNORECASE)
+# The table of clients' errors says more about these, and does not assume that a peer was called.
+_CONNECTION_CATEGORIES = (categories.TLS, categories.GRPC_CONNECTION)
+
+
+def find_named_messages(line: str) -> Iterator[QuotedMessage]:
+    """Yield the operators' conditions and the alerts in a line."""
+    if "Degraded" in line:
+        line = redact_text(_FORMER_TEXT_PATTERN.sub(" ", line))
+    for match in _CONDITION_PATTERN.finditer(line):
+        is_field = _TYPE_FIELD_PATTERN.search(line[max(0, match.start() - 30) : match.start()])
+        if not is_field and not _NO_FAULT_PATTERN.match(line, match.end()):
+            text = line[match.start() : match.start() + _PART_CHARS].partition("\\n")[0].partition('","')[0]
+            yield from _explain_condition(match[1], text)
+    for match in _ALERT_PATTERN.finditer(line):
+        if alerts := ALERTS_BY_NAME.get(name := f"etcd{match[1]}"):
+            meaning, step = EXPLANATION_BY_ALERT[alerts[0]]
+            yield QuotedMessage(QuoteKind.ALERT, (name,), f"Alert {name}: {meaning}.", step=step)
+
+
+def _explain_condition(name: str, text: str) -> Iterator[QuotedMessage]:
+    known = degraded_conditions.get_meaning(OperatorCondition(name, "True", "", text, None))
+    if not known.meaning:
+        return
+    named_operators = (operator for operator in CONTROL_PLANE_OPERATORS if operator in text)
+    operator = min(named_operators, key=text.index, default="etcd")
+    step = (
+        "" if known is degraded_conditions.GUARD_REFUSAL else known.format_step(operator)
+    )  # It may replace.
+    if known.follows_member and step:
+        step = Advice("First check whether a member or its node is down.", step)
+    yield QuotedMessage(
+        QuoteKind.CONDITION,
+        (known.meaning,),
+        f"An operator reports {name or 'a refusal'}: {known.meaning}.",
+        step=step,
+        quote=quote_log_text(text, _QUOTE_CHARS) if text.startswith(f"{name}:" if name else "") else "",
+    )
+
+
+def find_error(line: str, *, is_of_script: bool) -> QuotedMessage | None:
+    """Return the first error or log message in a line. ``is_of_script`` if the text names such a script."""
+    if len(line) < _MIN_MESSAGE_CHARS or (
+        _OTHER_PROGRAM_PATTERN.search(line) and not _ETCD_PATTERN.search(line)
+    ):
+        return None
+    # A part of a line may have a secret without the name by which it is recognised.
+    message = _search_line(line, is_of_script=is_of_script)
+    if message is None or (redacted := redact_text(line)) == line:
+        return message
+    return _search_line(redacted, is_of_script=is_of_script) or replace(message, quote="")
+
+
+def _search_line(line: str, *, is_of_script: bool) -> QuotedMessage | None:
+    for start in range(0, max(1, len(line) - _OVERLAP_CHARS), _PART_CHARS - _OVERLAP_CHARS):
+        part = line[start : start + _PART_CHARS]
+        hits = chain(
+            _search_guard(part),
+            _search_script_errors(part) if is_of_script else (),
+            _search_log_messages(part),
+            _search_crashes(part),
+            _search_client_errors(part),
+            _search_script_errors(part, is_guess=True),
+        )
+        for position, message in hits:
+            quoted = part[position:]
+            if before := part[max(0, position - _CONTEXT_CHARS) : position]:
+                quoted = (f"…{before.partition(' ')[2]}" if position > _CONTEXT_CHARS else before) + quoted
+            return replace(message, quote=quote_log_text(quoted.strip(), _QUOTE_CHARS))
+    return None
+
+
+def _is_message(match: re.Match[str]) -> bool:
+    if not _EVERYDAY_PATTERN.fullmatch(match[0]):
+        return True
+    return _MESSAGE_START_PATTERN.search(match.string, max(0, match.start() - 30), match.start()) is not None
+
+
+def _search_guard(text: str) -> Iterator[tuple[int, QuotedMessage]]:
+    for refusal in degraded_conditions.GUARD_MESSAGES:
+        if refusal in text and re.search("quorum|etcd|CheckSafe", text):
+            yield from ((text.index(refusal), message) for message in _explain_condition("", refusal))
+
+
+def _search_log_messages(text: str) -> Iterator[tuple[int, QuotedMessage]]:
+    for match, known in catalogue.MESSAGES.list_matches(text):
+        symptom, category = known.symptom, known.category
+        codes = (category.code if category else "", symptom.name if symptom else "")
+        is_denial = match[0].endswith("permission denied")  # of any file, for any user
+        is_heading = text[match.start() : match.end()].startswith(("TLS: ", "X509: "))
+        if not _is_message(match) or is_heading or (is_denial and not _DATA_PATH_PATTERN.search(text)):
+            continue
+        if category in _CONNECTION_CATEGORIES and "rejected connection" not in text:
+            yield from _search_client_errors(text)
+        if category is not None:
+            summary = f"A message of etcd: {category.title}."
+            yield (
+                match.start(),
+                QuotedMessage(QuoteKind.LOG, codes, summary, category.meaning, "", category.is_harmless),
+            )
+        elif symptom is not None and symptom.is_harmful:
+            yield match.start(), _explain_symptom(symptom)
+
+
+def _explain_symptom(symptom: catalogue.Symptom) -> QuotedMessage:
+    condition = "If etcd stopped with this error" if symptom.needs_crash else "If etcd logged this"
+    return QuotedMessage(QuoteKind.LOG, ("", symptom.name), f"{condition}: {symptom.description}.")
+
+
+def _search_crashes(text: str) -> Iterator[tuple[int, QuotedMessage]]:
+    if match := _CRASH_PATTERN.search(text):
+        symptom, _ = judge_crash(Crash(text[match.start() :]))
+        if symptom in (catalogue.DAMAGED_DATABASE, catalogue.DAMAGED_LOG):
+            yield match.start(), _explain_symptom(symptom)
+
+
+def _search_client_errors(text: str) -> Iterator[tuple[int, QuotedMessage]]:
+    for match, problem in stderr_causes.list_matches(text):
+        if _is_message(match):
+            summary = f"An error of a request to a server: {problem.message}."
+            yield (
+                match.start(),
+                QuotedMessage(QuoteKind.CLIENT, (problem.message,), summary, step=problem.hint),
+            )
+
+
+def _search_script_errors(text: str, *, is_guess: bool = False) -> Iterator[tuple[int, QuotedMessage]]:
+    subject = (
+        "If this is from a script of OpenShift, it has failed"
+        if is_guess
+        else "A script of OpenShift has failed"
+    )
+    for pattern, template in BACKUP_SCRIPT_ERRORS:
+        match = re.search(pattern.replace("{script}", re.escape(_BACKUP_SCRIPT)), text)
+        if match and _is_message(match):
+            explanation = template.format(
+                host="that host",
+                folder="the backup's directory",
+                force="etcdtui backup --force",
+                script=_BACKUP_SCRIPT,
+                line=quote_log_text(match[0], 60),
+                what=quote_log_text(match.groupdict().get("what", ""), 60),
+            )
+            yield (
+                match.start(),
+                QuotedMessage(QuoteKind.SCRIPT, (pattern,), f"{subject}.", step=explanation),
+            )
+    for marker, meaning in RESTORE_SCRIPT_ERRORS.items():
+        if marker in text:
+            yield (
+                text.index(marker),
+                QuotedMessage(QuoteKind.SCRIPT, (marker,), f"{subject}: {meaning}."),
+            )
