@@ -93,7 +93,7 @@ def _list_plain_sections() -> tuple[tuple[ManualPage, str], ...]:
 def _strip_markup(section_text: str) -> str:
     body = LINK_PATTERN.sub(r"\1", section_text.partition("\n")[2])
     # Out of context, a line of an example screen would read like a fact about the cluster.
-    body = re.sub(r"```screen\n.*?```", "", body, flags=re.DOTALL)
+    body = re.sub(r"```(?:screen|example)\n.*?```", "", body, flags=re.DOTALL)
     return " ".join(re.sub(r"```\w*|`|\*\*|\|-*|^- ", "", body, flags=re.MULTILINE).split())
 
 

@@ -25,9 +25,9 @@ from etcdtui.lab.__main__ import build_lab_parser
 from etcdtui.manual.pages import FORMER_TOPICS, PAGES_DIRECTORY, TOPIC_GROUPS, find_page, list_pages
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.manifest import manifest_to_json
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores import factory
 from etcdtui.ui.commands import COMMANDS as DASHBOARD_COMMANDS

@@ -62,7 +62,8 @@ def test_opening_ends_at_the_first_heading_after_any_text(section, opening):
 
 @pytest.mark.parametrize("topic", JOB_TOPICS)
 def test_page_of_a_job_quotes_only_lines_of_stored_screens(topic):
-    (excerpt,) = re.findall(r"```screen\n(.*?)```", read_page(topic).text, re.DOTALL)
+    excerpt = "".join(re.findall(r"```screen\n(.*?)```", read_page(topic).text, re.DOTALL))
+    assert excerpt or "```example" in read_page(topic).text  # Those are compared with the simulation.
     frames = "".join(path.read_text(encoding="utf-8") for path in FRAMES_DIRECTORY.glob("*.txt"))
     assert [line for line in excerpt.splitlines() if line.strip() not in frames] == []
 

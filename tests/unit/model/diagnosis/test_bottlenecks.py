@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import (
@@ -23,7 +24,6 @@ from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.slowness.bottlenecks import find_bottlenecks
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from etcdtui.model.assessment.headline import choose_status_label
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
@@ -15,7 +16,6 @@ from etcdtui.model.cluster.measurements.prometheus_data import FiringAlert, Prom
 from etcdtui.model.cluster.member_state import is_latency_slow
 from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity

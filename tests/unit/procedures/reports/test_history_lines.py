@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.config.operator_process import OperatorProcess
+from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import OPEN_RESTORE_KEY, Finding, Severity
 from etcdtui.procedures.engine.finished_runs import FinishedRun
