@@ -226,7 +226,7 @@ def format_status(
 
 
 def _format_excerpt(assessment: Assessment, verdict: str, log_review: LogReview | None) -> Iterator[str]:
-    """Begin with what a paste or a log shows. That it allows no verdict is said last."""
+    """Begin with what a paste or a log shows. The missing verdict comes last."""
     health = assessment.health
     has_verdict = health.level is not HealthLevel.UNKNOWN
     if has_verdict:
@@ -257,7 +257,7 @@ def _rank_in_excerpt(finding: Finding) -> tuple[bool, bool]:
 
 
 def _format_excerpt_log(assessment: Assessment, review: LogReview | None) -> Iterator[str]:
-    """Leave out a single event, which its finding has told."""
+    """Leave out a single event, which its finding already describes."""
     has_finding = any(finding.code is FindingCode.LOGGED_HARM for finding in assessment.findings)
     if review is not None and review.start and (len(review.events) > 1 or not has_finding):
         yield from _format_log_review(review)
