@@ -12,6 +12,7 @@ from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.logs import catalogue, categories
 from etcdtui.etcd.logs.crashes import Crash, judge_crash
 from etcdtui.etcd.logs.quotes import quote_log_text
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.cluster.alerts import ALERTS_BY_NAME, EXPLANATION_BY_ALERT
 from etcdtui.model.cluster.operators import degraded_conditions
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorCondition
@@ -190,7 +191,7 @@ def _search_script_errors(text: str, *, is_guess: bool = False) -> Iterator[tupl
             explanation = template.format(
                 host="that host",
                 folder="the backup's directory",
-                force="etcdtui backup --force",
+                force=HintStyle(()).format_cli_command("backup", "--force"),
                 script=_BACKUP_SCRIPT,
                 line=quote_log_text(match[0], 60),
                 what=quote_log_text(match.groupdict().get("what", ""), 60),
