@@ -32,7 +32,7 @@ _ALERT_PATTERN = re.compile(r"\b[Ee]tcd([A-Z][A-Za-z]{5,40})\b")
 # Every condition is listed with its type, also while it is false.
 _TYPE_FIELD_PATTERN = re.compile(r"""[Tt]ype\\?"?: *\\?["']?$|\bFalse +$""")
 _NO_FAULT_PATTERN = re.compile(
-    r": (?:All master node\S* are ready|No unhealthy members)|\W+(?:is |was )?[Ff]alse\b"
+    r": (?:All \w+ node\S* are ready|No unhealthy members)|\W+(?:is |was )?[Ff]alse\b"
 )
 # An event also quotes the former message, and that of a condition that has ended.
 _QUOTED_TEXT = r'"(?:[^"\\]|\\.){0,4000}+"'
