@@ -32,6 +32,7 @@ DATABASE_FILE = f"{DATA_DIR}/member/snap/db"
 OVN_DIR = "/var/lib/ovn-ic/etc"
 HOME_DIR = "/var/home/core"
 BIN_DIR = "/usr/local/bin"
+UPTIME_FILE = "/proc/uptime"
 KUBELET_STATE_FILE = "/run/kubelet.json"
 KUBELET_JOURNAL_FILE = "/var/log/kubelet.journal"
 KUBELET_RESTART_MARKER = "/run/kubelet-restart"  # written by systemctl

@@ -22,6 +22,8 @@ from etcdtui.lab.members import LabMemberMonitor
 from etcdtui.lab.metadata import format_now, format_timestamp
 from etcdtui.lab.paths import LabLayout, LabNode
 
+_INITIAL_UPTIME_SECONDS = 30 * 86400.0  # so that the start of a lab does not look like a reboot
+
 
 class PowerState(enum.Enum):
     """The state of a host as seen from outside."""
@@ -150,7 +152,7 @@ class Fleet:
         """Start all kubelets."""
         for host in self.hosts:
             on_progress(host)
-            host.kubelet.start()
+            host.kubelet.start(_INITIAL_UPTIME_SECONDS)
 
     def start_ssh(self, on_progress: Callable[[str], None]) -> None:
         """Start all SSH servers. Fall back to the built-in server if this machine's sshd does not work.

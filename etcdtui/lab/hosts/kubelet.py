@@ -104,6 +104,8 @@ class Kubelet:
         self._wanted_pods: dict[str, ParsedStaticPod] = {}  # those in the manifests
         self._pods: dict[str, ParsedStaticPod] = {}  # those that have containers
         self._has_api_served = has_api_served
+        self._booted_at = 0.0
+        self._published_uptime = -1
         self._unit_started_at = 0.0
         self._has_reached_api = False
         self._used_names: set[str] = set()
@@ -121,8 +123,10 @@ class Kubelet:
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._sync_loop, name=f"kubelet-{node.name}", daemon=True)
 
-    def start(self) -> None:
+    def start(self, uptime_seconds: float = 0.0) -> None:
         """Start watching the manifests. As with CRI-O, no container is left from before the boot."""
+        self._booted_at = time.monotonic() - uptime_seconds
+        self._publish_uptime()
         self.node.local_path(paths.STOP_REQUESTS_DIR).mkdir(parents=True, exist_ok=True)
         self._publish_state()
         self._start_unit()
@@ -245,8 +249,17 @@ class Kubelet:
 
     def _sync_loop(self) -> None:
         while not self._stopping.wait(SYNC_INTERVAL):
+            self._publish_uptime()
             with self._lock:
                 self._sync()
+
+    def _publish_uptime(self) -> None:
+        """The uptime of this machine would hide that the host has rebooted."""
+        uptime = int(time.monotonic() - self._booted_at)
+        if uptime != self._published_uptime:
+            self._published_uptime = uptime
+            with contextlib.suppress(OSError):
+                write_private_file(self.node.local_path(paths.UPTIME_FILE), f"{uptime} 0\n".encode())
 
     def _sync(self) -> None:
         """Start, stop or restart containers to match the manifests, and publish their state."""
