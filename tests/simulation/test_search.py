@@ -207,6 +207,11 @@ FOUND_WITH_USERS = {
     "fault-kubelet:3:0:planning:running:0,host-off:2:875:decision:running:0",
 }
 SLOW_FOUND_BUGS = {
+    "restored data that no client has seen": "restore-outage,4.16,3,ssh,abandon,9930198,faults=lasting,"
+    "leaves=unattended,at=807,later=stopped-member,lagging",
+    "lock of an abandoned restore on a host that was off": "enter-moved,4.16,3,ssh,undo,9931358,"
+    "login=new-token,backups=on-host,saved=none,faults=lasting,power-cut,restored-before,script-leftovers,"
+    "slow-link,read-errors:0:0:planning:running:0,host-off:3:954:change:running:0",
     "old member that returns beside a stopped restore": "undo-half-done,4.16,3,ssh,resume,1231202714,"
     "restored-before,no-backup,command-reply-lost:0:109:command:paused:200,"
     "members-return:0:567:before:running:200",

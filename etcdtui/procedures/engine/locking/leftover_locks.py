@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.lock import Lock, RunState
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.jobs.unfinished_jobs import list_unfinished_jobs
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
@@ -38,13 +38,20 @@ def explain_lock(journal: Journal, lock: Lock) -> Lock:
             recovery_key = WriteKey.RESUME
         elif (
             run.kind in RESTORE_KINDS
-            and run.abandon_reason
+            and _awaits_undo(run, lock)
             and not run.was_taken_over
             and not _is_superseded(journal, run)
         ):
             recovery_key = WriteKey.UNDO_RESTORE
         return replace(lock, end_reason=_describe_run_end(run), recovery_key=recovery_key)
     return lock
+
+
+def _awaits_undo(run: RunRecord, lock: Lock) -> bool:
+    """A host that was away keeps the lock of any abandoned run. Up to 0.6.0, the purpose was not recorded."""
+    return run.was_abandoned_for_undo or (
+        bool(run.abandon_reason) and lock.progress.state is RunState.UNKNOWN
+    )
 
 
 def _is_superseded(journal: Journal, run: RunRecord) -> bool:
