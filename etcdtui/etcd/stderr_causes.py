@@ -38,7 +38,7 @@ _CLIENT_REFUSED_PATTERN = (
 _CLIENT_CERT_HINT = (
     "Check the validity dates and the CA of the client certificate on the host that runs the query."
 )
-_SERVER_CERT_HINT = "Check the CA, validity dates and names in that member's certificate files."
+_SERVER_CERT_HINT = "Check the CA, validity dates and names in the certificate files of that server."
 _CLOCK_HINT = "Compare the clocks of the hosts, then check the validity dates of the certificates."
 _ERROR_BY_FAULT: dict[Fault, type[errors.EtcdTuiError]] = {
     Fault.REFUSED: errors.ConnectionRefused,

@@ -81,7 +81,7 @@ TLS = WarningCategory(
 PEER_UNREACHABLE = WarningCategory(
     warning_codes.PEER_UNREACHABLE,
     "peer unreachable",
-    "Another member could not be reached, because it or the network was down.",
+    "Another member could not be reached, because it or the network was down, or its name did not resolve.",
 )
 UNSAFE_MEMBERSHIP_CHANGE = WarningCategory(
     "unsafe-membership-change",

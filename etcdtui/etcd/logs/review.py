@@ -51,7 +51,7 @@ def review_log(entries: Sequence[LogEntry], names_by_id: Mapping[str, str], gaps
         tuple(map(_convert_episode, timeline.episodes)),
         tuple(dict.fromkeys(entry.host for entry in entries)),
         tuple(sorted(events, key=attrgetter("start"))),
-        verdict or ("No warnings were seen." if entries else "No lines were read."),
+        verdict or ("No line has the level of a warning." if entries else "No lines were read."),
         tuple(gaps),
         warnings=(
             *_count_warnings(unexplained, is_routine=False),

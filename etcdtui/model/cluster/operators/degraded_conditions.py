@@ -81,9 +81,9 @@ MEANINGS = (
     ),
     ConditionMeaning(
         ("NodeInstaller",),
-        "the installer of a new revision has failed",
+        "a new revision has failed on a node",
         Advice(
-            "Fix the error in the installer's log:",
+            "If it was installed but is not ready, check that node. Otherwise, read the installer's log:",
             ShellCommand("oc logs -n {namespace} -l app=installer --prefix --tail=20"),
         ),
         blocks_rollout=True,
@@ -99,9 +99,9 @@ MEANINGS = (
     ),
     ConditionMeaning(
         ("StaticPods",),
-        "a container of its pod is failing",
+        "one of its pods is missing, or has a failing container",
         Advice(
-            "Read the last log of that container:",
+            "If the pod exists, read the last log of that container:",
             ShellCommand("oc logs -n {namespace} POD -c CONTAINER --previous"),
         ),
         follows_member=True,
