@@ -207,6 +207,8 @@ FOUND_WITH_USERS = {
     "fault-kubelet:3:0:planning:running:0,host-off:2:875:decision:running:0",
 }
 SLOW_FOUND_BUGS = {
+    "colleague after a declined undo": "undo-half-done,4.19,3,ssh,resume,9941980,leaves=declines,at=76,"
+    "returns=colleague,learner,chooses-host",
     "restored data that no client has seen": "restore-outage,4.16,3,ssh,abandon,9930198,faults=lasting,"
     "leaves=unattended,at=807,later=stopped-member,lagging",
     "lock of an abandoned restore on a host that was off": "enter-moved,4.16,3,ssh,undo,9931358,"

@@ -56,7 +56,8 @@ class Responder:
         """Raises Violation if an emergency outlasts the advice while the run is open."""
         world, open_run = self._world, self._open_run
         for _ in range(MAX_STEPS):
-            if not (open_run.is_locking or open_run.is_fault_present()) or not self._take_next_step():
+            is_open = open_run.is_locking or open_run.is_fault_present() or self._must_take_over_restore()
+            if not is_open or not self._take_next_step():
                 break
         kind = open_run.run.request.kind
         if open_run.is_locking and open_run.is_fault_present():
@@ -71,6 +72,12 @@ class Responder:
         ):
             raise Violation(Property.ADVICE_CURES, f"an outage lasts, and nobody can continue its {kind}")
         open_run.is_fault_present = lambda: False
+
+    def _must_take_over_restore(self):
+        """An undo that was declined has left the lock with its restore, which a colleague does not have yet."""
+        undone = self._open_run.run.undone
+        is_locked = undone and undone.procedure.id in self._world.cluster.lock_holders.values()
+        return is_locked and self._conduct.returns is Person.COLLEAGUE
 
     def _take_next_step(self):
         world = self._world
