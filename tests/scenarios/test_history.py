@@ -49,7 +49,7 @@ def read_history(etcdtui, timeline=None):
     return build_cluster_history(view, timeline.events if timeline else (), None, runs)[::-1]
 
 
-def test_lost_quorum_and_its_cure_take_about_ten_lines(simulate, tmp_path):
+def test_lost_quorum_and_its_cure_take_at_most_eight_lines(simulate, tmp_path):
     cluster, etcdtui = simulate(machines="none")
     etcdtui.take_backup()
     timeline = watch(etcdtui)
@@ -75,13 +75,14 @@ def test_lost_quorum_and_its_cure_take_about_ten_lines(simulate, tmp_path):
     for entries in (history, colleague):
         severities = [entry.severity for entry in entries if entry.rank is Rank.RUN]
         assert severities == [Severity.ADVICE, Severity.ADVICE, Severity.GOOD]
-    loss, restarts = (entry for entry in history if entry.rank is Rank.OUTAGE)
+    (loss,) = (entry for entry in history if entry.rank is Rank.OUTAGE)
     restore = next(entry for entry in history if entry.rank is Rank.RUN)
     assert loss.start < restore.start < loss.end < restore.end and loss.outcome is Outcome.ENDED
-    assert len([entry for entry in history if entry.start >= loss.start]) <= 10
-    assert restarts.text == "Quorum lost while a member restarted"
-    failures = [entry for entry in history if entry.kind is Disruption.HOST_AWAY]
-    assert sorted(entry.nodes for entry in failures) == [(NODE_2,), (NODE_3,)]
+    assert len([entry for entry in history if entry.start >= loss.start]) <= 8
+    held_texts = [detail.text for entry in history if entry.rank is Rank.RUN for detail in entry.details]
+    assert "Quorum lost while a member restarted" in held_texts
+    (failure,) = (entry for entry in history if entry.kind is Disruption.HOST_AWAY)
+    assert failure.nodes == (NODE_2, NODE_3)
     assert not [entry for entry in history if entry.outcome is Outcome.ONGOING]
 
 

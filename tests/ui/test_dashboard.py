@@ -299,9 +299,8 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
         events = " ".join(driver.app.dashboard.events_pane.text.split())
         assert re.search(r"masternode3[^✗▲]*\(no longer reported", events) and "lasted" not in events
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
-        assert {
-            event.end for event in driver.app.dashboard.events_pane.events if event.outcome is Outcome.ENDED
-        } == {fakes.NOW + 9}
+        outcomes = {event.outcome for event in driver.app.dashboard.events_pane.events if event.is_fault}
+        assert outcomes == {Outcome.ENDED}, "it is now seen to be healthy"
 
 
 @pytest.mark.tier("ci")
@@ -311,8 +310,8 @@ async def test_fault_that_was_out_of_sight_is_not_shown_as_cleared_when_it_retur
         unmeasured = fakes.with_endpoint(fakes.make_healthy_view(), 2, metrics=Reading())
         await driver.show_view(replace(unmeasured, now=fakes.NOW + 1))
         await driver.show_view(replace(slow, now=fakes.NOW + 2))
-        again, first = driver.app.dashboard.events_pane.events[0].details
-        assert (first.end, first.outcome, again.outcome) == (fakes.NOW + 1, Outcome.UNKNOWN, Outcome.ONGOING)
+        fault = driver.app.dashboard.events_pane.events[0]
+        assert (fault.start, fault.outcome, fault.details) == (fakes.NOW, Outcome.ONGOING, ())
 
 
 @pytest.mark.tier("ci")
@@ -547,6 +546,8 @@ async def test_lost_quorum_and_its_step_appear_only_in_the_banner() -> None:
     async with drive_app(fakes.make_no_quorum_view(), (160, 50)) as driver:
         for text in ("Quorum lost", "Press Enter on masternode2", "Restoring (R)"):
             assert driver.text.count(text) == 1
+        await driver.press("6")
+        assert "Quorum lost" in driver.app.dashboard.events_pane.text
 
 
 @pytest.mark.tier("ci")

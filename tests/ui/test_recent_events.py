@@ -42,7 +42,7 @@ async def test_enter_opens_a_run_and_then_the_log_at_its_effect() -> None:
     )
     start = LoggedEvent(fakes.NOW - 9, fakes.NOW - 8, "m3: start", is_routine=True, kind=Disruption.START)
     async with drive_app() as driver:
-        driver.app.dashboard.past_reader.poll = lambda *_: (LogReview(run.start, events=(start,)), (run,))
+        driver.app.dashboard.past_reader.poll = lambda *_: (LogReview(1.0, events=(start,)), (run,))
         await driver.show_view(fakes.make_healthy_view())
         await driver.press("6")
         assert "[b]m3 replaced [+1]" in driver.text and "m3: start" not in driver.text

@@ -25,6 +25,14 @@ from etcdtui.text import format_count, format_duration, join_with_and
 
 FOLD_SECONDS = 600.0  # Elections with a shorter pause between them may share a line.
 MAX_UNFOLDED_ELECTIONS = 3
+_WAIT_CODES = {warning_codes.SLOW_REQUEST, warning_codes.SLOW_READ_INDEX}
+_DISRUPTION_BY_EPISODE_KIND = {
+    EpisodeKind.SLOWNESS: Disruption.SLOWNESS,
+    EpisodeKind.NO_LEADER: Disruption.NO_SERVICE,
+    EpisodeKind.CRASHES: Disruption.CRASH,
+    EpisodeKind.KILLS: Disruption.KILL,
+    EpisodeKind.RESTART_LOOP: Disruption.RESTART_LOOP,
+}
 _PEER_ID_PATTERN = re.compile(r'"(?:remote-peer|remote-member|peer)-id": ?"([0-9a-f]{1,16})"')
 
 
@@ -75,7 +83,7 @@ def _count_warnings(warnings: Iterable[LogEntry], *, is_routine: bool) -> Iterat
 def _convert_routine_work(event: RoutineEvent) -> LoggedEvent:
     is_start = event.kind is RoutineKind.RESTART and event.start == event.entry.at
     kind = Disruption.START if is_start else Disruption(event.kind)
-    text = f"{event.host}: {event.describe()}"
+    text = f"{event.host} started" if is_start else f"{event.host}: {event.describe()}"
     return LoggedEvent(event.start, event.end, text, is_routine=True, kind=kind, members=(event.host,))
 
 
@@ -126,10 +134,21 @@ def _list_episodes(episodes: Iterable[LogEpisode], names_by_id: Mapping[str, str
             text += f": {quote_log_text(line.logged_message)}"
             if error := line.fields.get("error"):
                 text += f" ({quote_log_text(str(error))})"
-        kind = Disruption.NO_SERVICE if episode.kind is EpisodeKind.NO_LEADER else Disruption.OTHER
         yield LoggedEvent(
-            episode.start, episode.end, text, is_severe=episode.is_severe, kind=kind, members=(episode.host,)
+            episode.start,
+            episode.end,
+            text,
+            is_severe=episode.is_severe,
+            kind=_classify_episode(episode),
+            members=(episode.host,),
+            occurrences=episode.occurrences,
         )
+
+
+def _classify_episode(episode: LogEpisode) -> Disruption:
+    if episode.kind is EpisodeKind.SLOWNESS and episode.counts_by_code.keys() <= _WAIT_CODES:
+        return Disruption.WAITS
+    return _DISRUPTION_BY_EPISODE_KIND[episode.kind]
 
 
 def _name_member(hex_id: str, names_by_id: Mapping[str, str]) -> str:

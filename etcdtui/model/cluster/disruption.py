@@ -20,5 +20,11 @@ class Disruption(StrEnum):
     LEADER_CHANGE = "leader-change"  # planned or not
     ELECTION = "election"  # known to be unplanned
     NO_SERVICE = "no-service"  # what the members and the API suffer without quorum
+    RESTART_OUTAGE = "restart-outage"  # a brief loss of quorum, as any restart causes with two members
     MEMBERSHIP = "membership"  # the passing states of a change of members
+    CRASH = "crash"  # as logged
+    KILL = "kill"  # a start after a run that logged no end
+    RESTART_LOOP = "restart-loop"
+    WAITS = "waits"  # of requests, with no sign that the member itself is slow
+    SLOWNESS = "slowness"
     NEW_CLUSTER = "new-cluster"  # for a moment, sources disagree about the cluster's ID

@@ -31,7 +31,7 @@ _CURE_BY_CODE = {
     "disk-error": "Check the disk in the kernel's log, and how its file system is mounted",
     "clock-drift": "Check the time service on each host",
     "tls": "Check the certificates at both ends of that connection",
-    warning_codes.PEER_UNREACHABLE: "Check that the peer runs, and that its address and port 2380 are reachable",
+    warning_codes.PEER_UNREACHABLE: "Check that the peer runs, and is reachable by its URL on port 2380",
     warning_codes.SLOW_FSYNC: "Check the member's storage, and what else uses it",
 }
 _SLOWNESS_CODES = (

@@ -113,6 +113,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(HostEvidence, "awaited_units", None),
         Added(HostEvidence, "awaited_output", ""),
         Added(HostEvidence, "pull_failure", None),
+        Added(LoggedEvent, "occurrences", []),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

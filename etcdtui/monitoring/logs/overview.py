@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from etcdtui.etcd.logs.review import review_log
@@ -31,8 +31,13 @@ def read_log_overview(
     )
 
 
-def read_log_review(reader: LogReader, timeout: float = REVIEW_TIMEOUT) -> LogReview:
-    """Judge the last hours of live logs, or the whole of saved ones. Failures become gaps."""
+def read_log_review(
+    reader: LogReader, timeout: float = REVIEW_TIMEOUT, former_names: Mapping[str, str] | None = None
+) -> LogReview:
+    """Judge the last hours of live logs, or the whole of saved ones. Failures become gaps.
+
+    ``former_names`` has the names of members that may no longer be listed, by hexadecimal ID.
+    """
     span_seconds = RECENT_SECONDS if reader.is_live else None
     collector = LogCollector(LogRequest(span_seconds=span_seconds, max_lines=MAX_REVIEWED_LINES))
     collector.start(reader)
@@ -42,7 +47,8 @@ def read_log_review(reader: LogReader, timeout: float = REVIEW_TIMEOUT) -> LogRe
     with collector.lock:
         entries = collector.store.take_entries()
     collector.stop()
-    return review_log(entries, collector.names_by_id, (notice.message for notice in notices))
+    names_by_id = {**(former_names or {}), **collector.names_by_id}
+    return review_log(entries, names_by_id, (notice.message for notice in notices))
 
 
 def _report_late_hosts(hosts: Iterable[str], timeout: float) -> list[LogNotice]:

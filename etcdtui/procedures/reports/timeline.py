@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.model.advice.cleared_findings import SourceKey, is_fault_solved, list_silent_sources
@@ -15,19 +15,30 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
 
 MAX_TIMELINE_EVENTS = 1000
+SETTLE_SECONDS = 60.0  # after a finding has gone, until the sources and the other findings have caught up
 
 
 @dataclass(frozen=True, slots=True)
 class FindingEvent:
     """A finding appeared or went away. ``at`` is in epoch seconds.
 
-    ``is_solved`` means that it went away with its subject healthy, and did not just drop out of sight.
+    ``is_solved`` means that its subject was seen to be healthy soon after it went away, and that it did not
+    just drop out of sight.
     """
 
     at: float
     appeared: bool
     finding: Finding
     is_solved: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class _Clearance:
+    """``fault`` has the member's present ID. ``silent_sources`` are those from while it was reported."""
+
+    event: FindingEvent
+    fault: Finding
+    silent_sources: frozenset[SourceKey]
 
 
 class Timeline:
@@ -38,6 +49,7 @@ class Timeline:
         self._active_findings: dict[str, Finding] = {}
         self._recorded_causes: dict[str, set[str | None]] = {}  # of the active findings
         self._silent_sources: frozenset[SourceKey] = frozenset()
+        self._unconfirmed: list[_Clearance] = []
         self.since: float | None = None  # epoch seconds of the first update
         self.dropped_count = 0
 
@@ -55,7 +67,6 @@ class Timeline:
         effect_keys = {key for finding in findings for key in finding.effect_keys}
         current |= {key: finding for key, finding in self._active_findings.items() if key in effect_keys}
         silent_before, self._silent_sources = self._silent_sources, list_silent_sources(view, health)
-        has_lost_source = not self._silent_sources <= silent_before
         for key, finding in self._active_findings.items():
             if key in current:
                 continue
@@ -66,8 +77,9 @@ class Timeline:
                     continue
                 fault = replace(finding, member_id=node.row.member.id)  # which may be a new member
             del self._recorded_causes[key]
-            is_solved = not has_lost_source and is_fault_solved(view, health, fault, current.values())
-            self._add_event(FindingEvent(view.now, appeared=False, finding=finding, is_solved=is_solved))
+            self._add_event(event := FindingEvent(view.now, appeared=False, finding=finding))
+            self._unconfirmed.append(_Clearance(event, fault, silent_before))
+        self._confirm_clearances(view, health, current)
         for key, finding in current.items():
             previous = self._active_findings.get(key)
             if previous is None:
@@ -77,6 +89,20 @@ class Timeline:
             if previous is None or previous.severity is not finding.severity or is_new_cause:
                 self._add_event(FindingEvent(view.now, appeared=True, finding=finding))
         self._active_findings = current
+
+    def _confirm_clearances(
+        self, view: ClusterView, health: ClusterHealth, current: Mapping[str, Finding]
+    ) -> None:
+        clearances, self._unconfirmed = self._unconfirmed, []
+        for clearance in clearances:
+            event = clearance.event
+            if view.now - event.at > SETTLE_SECONDS or event.finding.key in current:
+                continue
+            has_lost_source = not self._silent_sources <= clearance.silent_sources
+            if has_lost_source or not is_fault_solved(view, health, clearance.fault, current.values()):
+                self._unconfirmed.append(clearance)
+            elif event in self._events:
+                self._events[self._events.index(event)] = replace(event, is_solved=True)
 
     def _add_event(self, event: FindingEvent) -> None:
         if len(self._events) == self._events.maxlen:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 
 from etcdtui.model.cluster.disruption import Disruption
@@ -25,13 +25,11 @@ TIME_WIDTH = 8
 TEXT_COLUMN = TIME_WIDTH + 3
 
 
-def list_recent_events(
-    state: ScreenState, limit: int, visible_keys: Collection[str] = ()
-) -> list[HistoryEntry]:
-    """Return the newest ``limit`` events, newest first, with a short text for ``visible_keys``."""
+def list_recent_events(state: ScreenState, limit: int) -> list[HistoryEntry]:
+    """Return the newest ``limit`` events, newest first."""
     from etcdtui.procedures.reports.history.build import build_cluster_history  # not for the first frame
 
-    entries = build_cluster_history(state.view, state.finding_events, state.past, state.runs, visible_keys)
+    entries = build_cluster_history(state.view, state.finding_events, state.past, state.runs)
     short_names = state.short_names
     return [shorten_event(entry, short_names) for entry in entries[:limit]]
 
@@ -85,7 +83,10 @@ def describe_log_verdict(state: ScreenState) -> str:
         for event in state.finding_events
     ):
         return "Press 6 to read the logs again."  # their verdict is from before that fault
-    return f"{subject} {start} to {_format_moment(past.read_at, state.view.now)}: {past.verdict}"
+    period = f"{subject} {start} to {_format_moment(past.read_at, state.view.now)}"
+    # The verdict counts the warnings of an incident as unexplained.
+    has_incident = not all(event.is_routine for event in past.events)
+    return period if has_incident else f"{period}: {past.verdict}"
 
 
 def _format_moment(at: float, now: float) -> str:

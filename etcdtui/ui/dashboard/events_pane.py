@@ -10,7 +10,7 @@ from textual import on
 from textual.message import Message
 
 from etcdtui.model.findings.finding import Severity
-from etcdtui.procedures.reports.history.entry import HistoryEntry
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome
 from etcdtui.text import sanitize
 from etcdtui.ui.dashboard.events import (
     TEXT_COLUMN,
@@ -35,15 +35,18 @@ class EventsPane(ItemList):
         at: float | None
 
     def __init__(self) -> None:
-        super().__init__(id="events", classes="pane", empty="No events were seen yet.", stick_to_top=True)
+        super().__init__(id="events", classes="pane", empty="No earlier events were seen.", stick_to_top=True)
         self.display = False
         self.events: list[HistoryEntry] = []
         self._state: ScreenState | None = None
         self._events_by_key: dict[str, HistoryEntry] = {}
+        self._visible_keys: frozenset[str] = frozenset()
         self._expanded_keys: set[str] = set()
 
     def show_events(self, state: ScreenState, visible_keys: Collection[str]) -> None:
-        self._state, self.events = state, list_recent_events(state, MAX_EVENTS, visible_keys)
+        """Leave out the faults that the screen already shows as the findings in ``visible_keys``."""
+        self._state, self.events = state, list_recent_events(state, MAX_EVENTS)
+        self._visible_keys = frozenset(visible_keys)
         self._show_items(state)
 
     def _show_items(self, state: ScreenState) -> None:
@@ -57,6 +60,8 @@ class EventsPane(ItemList):
         for event in self.events:
             key = f"{event.key or event.kind} {counts[event.key or event.kind]}"
             counts[event.key or event.kind] -= 1
+            if event.outcome is Outcome.ONGOING and not self._visible_keys.isdisjoint(event.finding_keys):
+                continue
             details = event.details if key in self._expanded_keys else ()
             suffix = f"[{'-' if details else '+'}{len(event.details)}]" if event.details else ""
             yield self._make_item(key, event, render_event(event, now, suffix=suffix))

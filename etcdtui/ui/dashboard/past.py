@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.measurements.log_review import LogReview
+from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
@@ -30,6 +31,7 @@ class PastReader:
         self._is_due = True
         self._finished_at: float | None = None  # None until the current read ends
         self._runs = _RunReader()
+        self._names_by_id: dict[str, str] = {}  # the logs go on naming a member's ID after its removal
 
     def poll(
         self, app: BaseApp, view: ClusterView, is_running: bool
@@ -37,6 +39,8 @@ class PastReader:
         """Return the logs and the runs, and start the reads that are due. Call it after the first verdict."""
         if view.log_review is not None:
             return view.log_review, ()
+        members = view.members.value.members if view.members.value else ()
+        self._names_by_id |= {member.hex_id: member.name for member in members if member.name}
         # The way to each host must be known first.
         if is_view_complete(view) or view.now - view.started > SOURCES_TIMEOUT:
             if self._is_due:
@@ -59,7 +63,8 @@ class PastReader:
         def report(error: EtcdTuiError) -> None:
             finish(LogReview(0.0, gaps=(str(error),)))
 
-        run_in_background(app, lambda: _read_logs(app), finish, report, name="events")
+        names_by_id = dict(self._names_by_id)
+        run_in_background(app, lambda: _read_logs(app, names_by_id), finish, report, name="events")
 
 
 class _RunReader:
@@ -108,8 +113,12 @@ class _RunReader:
         )
 
 
-def _read_logs(app: BaseApp) -> LogReview:
+def _read_logs(app: BaseApp, names_by_id: dict[str, str]) -> LogReview:
     from etcdtui.monitoring.logs.overview import read_log_review
 
-    now = app.cluster.view().now
-    return replace(read_log_review(app.cluster.make_log_reader()), read_at=now)
+    view = app.cluster.view()
+    descriptions = filter(None, (backup.description for backup in list_own_backups(view)))
+    members = (member for description in descriptions for member in description.members)
+    names_by_id = {f"{member.id:x}": member.name for member in members if member.name} | names_by_id
+    review = read_log_review(app.cluster.make_log_reader(), former_names=names_by_id)
+    return replace(review, read_at=view.now)

@@ -163,12 +163,15 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self.findings.short_names = state.short_names
         self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
         self.latency.show_latencies(state.health, state.view.now, is_measured=state.view.host_gap is None)
-        self.events_pane.stick_to_top = self._get_focused_pane_number() != EVENTS
-        if not state.is_connecting:
-            self.events_pane.show_events(
-                state, {finding.key for finding in self._list_visible_findings(state)}
-            )
+        self._show_events(state, is_open=self._get_focused_pane_number() == EVENTS)
         self._rearrange_panes()
+
+    def _show_events(self, state: ScreenState, *, is_open: bool) -> None:
+        """Whoever opens the pane wants the whole history."""
+        self.events_pane.stick_to_top = not is_open
+        if not state.is_connecting:
+            visible = () if is_open else self._list_visible_findings(state)
+            self.events_pane.show_events(state, {finding.key for finding in visible})
         self._follow_selection()
         self._update_graphs(state)
         if not self._is_verdict_drawn and not state.is_connecting:
@@ -304,6 +307,8 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self._maximised_pane = number if number in FULL_SIZE_PANES or stays_maximised else 0
         if number == EVENTS:
             self.past_reader.request_read(self.app)
+            if self._state:
+                self._show_events(self._state, is_open=True)
         if number in STACKED_PANES:
             self._selected_pane = number
         self._focus_pane(number)

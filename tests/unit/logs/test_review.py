@@ -13,10 +13,13 @@ START = 1_790_000_000.0
 A, B, C = MEMBER_IDS[:3]
 
 
-def list_events(**lines: list[str]) -> list[tuple[float, str]]:
+def read_history(**lines: list[str]):
     entries = [entry for host in lines for entry in LogParser(host, START).parse(lines[host])]
-    review = review_log(entries, {A: "a", B: "b", C: "c"}, ())
-    return [(event.start - START, event.text) for event in reversed(build_log_history(review))]
+    return build_log_history(review_log(entries, {A: "a", B: "b", C: "c"}, ()))
+
+
+def list_events(**lines: list[str]) -> list[tuple[float, str]]:
+    return [(event.start - START, event.text) for event in reversed(read_history(**lines))]
 
 
 def make_leader_loss(own_id: str) -> list[str]:
@@ -27,12 +30,13 @@ def make_leader_loss(own_id: str) -> list[str]:
     ]
 
 
-def test_crash_of_the_leader_lists_its_cause_and_the_election_once():
+def test_crash_of_the_leader_holds_its_absence_and_the_election():
     crash = make_line(START, "fatal", "failed to save Raft hard state", error="input/output error")
-    assert list_events(a=make_leader_loss(A), b=make_leader_loss(B), c=[crash]) == [
-        (0, "c crashed: failed to save Raft hard state (input/output error)"),
-        (1, "c became unreachable from a and b"),
-        (3, "a elected leader"),
+    (entry,) = read_history(a=make_leader_loss(A), b=make_leader_loss(B), c=[crash])
+    assert entry.text == "c crashed: failed to save Raft hard state (input/output error)"
+    assert [detail.text for detail in entry.details] == [
+        "a elected leader",
+        "c became unreachable from a and b",
     ]
 
 

@@ -3,29 +3,37 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Sequence
+import re
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import filterfalse, islice
 
+from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, LoggedEvent, LogReview
 from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Severity
+from etcdtui.model.logs.routine import MAX_JOIN_SECONDS
 from etcdtui.model.sources.unknown import get_seen
+from etcdtui.procedures.reports.history.causation import SAME_EVENT_SECONDS
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.procedures.reports.history.expectations import (
+    CRASH_EFFECTS,
     EFFECTS_BY_RUN_KIND,
     REBOOT_EFFECTS,
     make_rollout,
     mark_routine_work,
 )
 from etcdtui.procedures.reports.history.finding_entries import list_finding_entries
-from etcdtui.procedures.reports.history.grouping import SAME_EVENT_SECONDS, group_entries
+from etcdtui.procedures.reports.history.grouping import group_entries
 from etcdtui.procedures.reports.timeline import FindingEvent
 
 MAX_BACKUPS = 3
+MAX_COMMON_BOOT_SECONDS = 180.0  # An update reboots its hosts further apart.
 MAX_LOGGED_EVENTS = 200  # of faults, and as many of routine work
+_RESTORE_DIRECTORY_PATTERN = re.compile(r"(?:/restore|-survivor)-\d{8}-\d{6}$")
 
 
 def build_cluster_history(
@@ -33,14 +41,13 @@ def build_cluster_history(
     changes: Sequence[FindingEvent] = (),
     logs: LogReview | None = None,
     runs: Sequence[HistoryEntry] = (),
-    visible_keys: Collection[str] = (),
 ) -> tuple[HistoryEntry, ...]:
     """Return one entry for each thing that happened, newest first."""
     since = min((view.started or view.now) - RECENT_SECONDS, (logs and logs.start) or view.now)
     recorded = [entry for entry in _list_platform_entries(view) if since <= entry.start <= view.now]
-    recorded += _list_logged_entries(view, logs.events if logs else ())
+    recorded += _list_logged_entries(view, _drop_first_starts(logs) if logs else ())
     # Saved files do not say when a finding appeared.
-    watched = () if view.origin else list_finding_entries(changes, view.started, visible_keys)
+    watched = () if view.origin else list_finding_entries(changes, view.started)
     work = [entry for entry in recorded if not entry.is_fault]
     unrecorded = (entry for entry in watched if not any(_is_same_work(entry, other) for other in work))
     return group_entries((*runs, *_list_open_runs(view, runs), *unrecorded, *recorded, *_list_backups(view)))
@@ -55,7 +62,17 @@ def convert_logged_event(event: LoggedEvent) -> HistoryEntry:
     entry = HistoryEntry(event.start, event.end, event.text, kind=event.kind, nodes=event.members)
     if event.is_routine:
         return mark_routine_work(entry)
-    return replace(entry, severity=Severity.CRITICAL if event.is_severe else Severity.WARNING, key=event.text)
+    severity = Severity.CRITICAL if event.is_severe else Severity.WARNING
+    entry = replace(entry, severity=severity, key=event.text, occurrences=event.occurrences)
+    if event.kind is Disruption.CRASH:
+        return replace(entry, rank=Rank.CRASH, expects=CRASH_EFFECTS)
+    return entry
+
+
+def _drop_first_starts(logs: LogReview) -> list[LoggedEvent]:
+    """A start with which the logs begin only shows how far back they go."""
+    last_at = logs.start + MAX_JOIN_SECONDS
+    return [event for event in logs.events if event.kind is not Disruption.START or event.start > last_at]
 
 
 def _is_same_work(watched: HistoryEntry, recorded: HistoryEntry) -> bool:
@@ -83,18 +100,7 @@ def _list_logged_entries(view: ClusterView, events: Sequence[LoggedEvent]) -> It
 
 def _list_platform_entries(view: ClusterView) -> Iterator[HistoryEntry]:
     """Yield what etcd does not log: reboots, rollouts, and who has killed it."""
-    for host in view.hosts:
-        if host.facts.value and host.facts.value.booted_at:
-            at, name = round(host.facts.value.booted_at), host.node or host.name
-            yield HistoryEntry(
-                at,
-                at,
-                f"{name} booted",
-                kind=Disruption.BOOT,
-                nodes=(name,),
-                rank=Rank.REBOOT,
-                expects=REBOOT_EFFECTS,
-            )
+    yield from _list_boots(view)
     for node in get_seen(view.last_platform.nodes, ()):
         if not node.ready:
             yield HistoryEntry(
@@ -113,7 +119,27 @@ def _list_platform_entries(view: ClusterView) -> Iterator[HistoryEntry]:
             if run.finished and (run.failed_probe or run.reason == "OOMKilled"):
                 cause = f"its {run.failed_probe} probe failed" if run.failed_probe else "out of memory"
                 text = f"etcd on {inspection.name} was killed: {cause}"
-                yield HistoryEntry(run.finished, run.finished, text, Severity.CRITICAL, key=text)
+                nodes = (inspection.name,)
+                yield HistoryEntry(run.finished, run.finished, text, Severity.CRITICAL, nodes=nodes, key=text)
+
+
+def _list_boots(view: ClusterView) -> Iterator[HistoryEntry]:
+    boot_times = {
+        host.node or host.name: round(host.facts.value.booted_at)
+        for host in view.hosts
+        if host.facts.value and host.facts.value.booted_at
+    }
+    times = sorted(boot_times.values())
+    if len(times) == len(view.hosts) > 1 and times[-1] - times[0] <= MAX_COMMON_BOOT_SECONDS:
+        yield _make_boot(times[0], times[-1], f"All {len(times)} hosts booted together", tuple(boot_times))
+    else:
+        yield from (_make_boot(at, at, f"{name} booted", (name,)) for name, at in boot_times.items())
+
+
+def _make_boot(start: float, end: float, text: str, nodes: tuple[str, ...]) -> HistoryEntry:
+    return HistoryEntry(
+        start, end, text, kind=Disruption.BOOT, nodes=nodes, rank=Rank.REBOOT, expects=REBOOT_EFFECTS
+    )
 
 
 def _list_open_runs(view: ClusterView, known: Sequence[HistoryEntry]) -> Iterator[HistoryEntry]:
@@ -139,10 +165,16 @@ def _list_open_runs(view: ClusterView, known: Sequence[HistoryEntry]) -> Iterato
 
 
 def _list_backups(view: ClusterView) -> Iterator[HistoryEntry]:
-    for backup in list_own_backups(view)[:MAX_BACKUPS]:
+    for backup in islice(filterfalse(_is_copy_of_restore, list_own_backups(view)), MAX_BACKUPS):
         if backup.taken_at is None or backup.age(view.now) is None:
             continue
         if backup.is_verified:
             yield HistoryEntry(backup.taken_at, backup.taken_at, "Backup taken and verified", Severity.GOOD)
         else:
             yield HistoryEntry(backup.taken_at, backup.taken_at, "Backup taken, not verified", None)
+
+
+def _is_copy_of_restore(backup: Backup) -> bool:
+    """A restore packs a survivor's database like a backup, which is then dated by its last write."""
+    directories = (copy.file_set.directory for copy in backup.copies)
+    return backup.is_database_copy or all(map(_RESTORE_DIRECTORY_PATTERN.search, directories))

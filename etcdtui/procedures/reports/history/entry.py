@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, IntEnum, auto
 
@@ -26,6 +27,7 @@ class Rank(IntEnum):
     ROLLOUT = auto()
     REBOOT = auto()
     DIAGNOSED_FAILURE = auto()
+    CRASH = auto()  # that the logs record
     ROUTINE = auto()
     FAILURE = auto()
     DETAIL = auto()
@@ -46,6 +48,12 @@ class HistoryEntry:
     rank: Rank = Rank.DETAIL
     expects: frozenset[Disruption] = frozenset()
     active_periods: tuple[tuple[float, float], ...] | None = None  # if it had effects only at these times
+    occurrences: tuple[
+        tuple[float, float], ...
+    ] = ()  # if it sums up several, which may have different causes
+    cause: str = ""  # as diagnosed
+    finding_keys: tuple[str, ...] = ()  # by which other findings refer to it
+    effect_of: tuple[str, ...] = ()  # the keys of the findings that would explain it
     is_start_known: bool = True
     count: int = 1
     details: tuple[HistoryEntry, ...] = ()  # its effects or repeats, newest first
@@ -59,7 +67,7 @@ class HistoryEntry:
         return f"{self.text} ({duration})" if duration else self.text
 
     def describe_duration(self, now: float) -> str:
-        """Return a phrase such as "ongoing for 3 min", or "" if the text says all that is known."""
+        """Return a phrase such as "3 min so far", or "" if the text says all that is known."""
         seconds = min(self.end, now) - self.start
         if self.count > 1:
             state = {Outcome.ONGOING: ", ongoing", Outcome.UNKNOWN: ", end not seen"}.get(self.outcome, "")
@@ -69,12 +77,17 @@ class HistoryEntry:
         duration = format_duration(max(1.0, seconds))
         if self.outcome is Outcome.UNKNOWN:
             return f"no longer reported after {duration}"
+        duration = duration if self.is_start_known else f"at least {duration}"
         if self.outcome is Outcome.ENDED:
-            duration = duration if self.is_start_known else f"at least {duration}"
             return f"lasted {duration}" if self.is_fault else duration
-        return f"{duration} so far" if self.is_start_known else "ongoing, start not seen"
+        return f"{duration} so far"
 
 
 def format_upper_bound(seconds: float) -> str:
     unit = 60 if seconds > 60 else 1
     return format_duration(max(1, math.ceil(seconds / unit) * unit))
+
+
+def sort_entries(entries: Iterable[HistoryEntry]) -> tuple[HistoryEntry, ...]:
+    """Return the newest first."""
+    return tuple(sorted(entries, key=lambda entry: (-entry.start, entry.rank)))

@@ -7,10 +7,15 @@ from dataclasses import replace
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 
-_RESTARTS = frozenset({Disruption.STOP, Disruption.START, Disruption.RESTART, Disruption.HANDOVER})
+_RESTARTS = frozenset(
+    {Disruption.STOP, Disruption.START, Disruption.RESTART, Disruption.RESTART_LOOP, Disruption.HANDOVER}
+)
 _PAUSE = frozenset({Disruption.MEMBER_AWAY, Disruption.LEADER_CHANGE})
 _DEFRAGMENTATION = _PAUSE | {Disruption.DEFRAGMENTATION, Disruption.HANDOVER}
-_NEW_MEMBERS = _RESTARTS | _PAUSE | {Disruption.ROLLOUT, Disruption.MEMBERSHIP, Disruption.MEMBER_RESET}
+# etcd logs no shutdown while it waits for a quorum.
+_RESET = frozenset({Disruption.MEMBER_RESET, Disruption.KILL})
+_REPAIR = _RESTARTS | _PAUSE | _RESET | {Disruption.ROLLOUT, Disruption.MEMBERSHIP}
+_NEW_MEMBERS = _REPAIR | {Disruption.RESTART_OUTAGE, Disruption.WAITS}
 _RESTORE = _NEW_MEMBERS | {Disruption.NO_SERVICE, Disruption.ELECTION, Disruption.NEW_CLUSTER}
 _ROUTINE_EFFECTS = {
     Disruption.RESTART: _PAUSE | {Disruption.STOP},
@@ -19,15 +24,19 @@ _ROUTINE_EFFECTS = {
 }
 
 FAILURE_EFFECTS = _RESTARTS | {Disruption.MEMBER_AWAY}
-OUTAGE_EFFECTS = frozenset({Disruption.NO_SERVICE, Disruption.LEADER_CHANGE, Disruption.ELECTION})
-REBOOT_EFFECTS = FAILURE_EFFECTS | {Disruption.HOST_AWAY}
+CRASH_EFFECTS = FAILURE_EFFECTS | {Disruption.KILL}
+SLOWNESS_EFFECTS = frozenset({Disruption.WAITS, Disruption.SLOWNESS})
+OUTAGE_EFFECTS = frozenset(
+    {Disruption.NO_SERVICE, Disruption.LEADER_CHANGE, Disruption.ELECTION, Disruption.WAITS}
+)
+REBOOT_EFFECTS = FAILURE_EFFECTS | {Disruption.HOST_AWAY, Disruption.KILL}
 EFFECTS_BY_RUN_KIND = {
     "debt": frozenset({Disruption.ROLLOUT}),
     "defragment": _DEFRAGMENTATION,
     "leadership": frozenset({Disruption.HANDOVER, Disruption.LEADER_CHANGE}),
     "nospace": _DEFRAGMENTATION,
     "quorum-restore": _RESTORE,
-    "repair": _RESTARTS | _PAUSE | {Disruption.ROLLOUT, Disruption.MEMBER_RESET},
+    "repair": _REPAIR,
     "replace": _NEW_MEMBERS | {Disruption.HOST_AWAY, Disruption.BOOT},
     "restore": _RESTORE,
     "restore-undone": _RESTORE,
@@ -38,7 +47,7 @@ def make_rollout(operator: str, start: float, end: float, outcome: Outcome) -> H
     return HistoryEntry(
         start,
         end,
-        f"Rollout of {operator or 'a degraded operator'}",
+        f"Rollout of {operator}" if operator else "Rollout",
         outcome=outcome,
         kind=Disruption.ROLLOUT,
         key=operator and f"rollout {operator}",

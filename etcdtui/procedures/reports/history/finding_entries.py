@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.diagnosis.causes import Cause, classify_cause
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import OPEN_RESTORE_KEY, URGENT_SEVERITIES, Finding, Severity
+from etcdtui.model.findings.finding import (
+    OPEN_RESTORE_KEY,
+    URGENT_SEVERITIES,
+    Finding,
+    Severity,
+    make_reported_member_key,
+)
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.procedures.reports.history.expectations import (
     FAILURE_EFFECTS,
     OUTAGE_EFFECTS,
+    SLOWNESS_EFFECTS,
     make_rollout,
     mark_routine_work,
 )
@@ -23,6 +30,14 @@ STARTUP_SECONDS = 20.0  # what is found this early may have been there before
 MAX_POLL_GAP_SECONDS = 3.0  # until the next poll of a member has answered
 DIAGNOSIS_SECONDS = 30.0  # a cause that is found this early is that of the first symptom
 CATCH_UP_SECONDS = 10.0  # until every source has seen the new IDs of a restored etcd
+RECOVERY_SECONDS = 5.0  # from a member's start until it is seen to be healthy
+# These describe the backups that exist, and no event.
+_STANDING_CODES = (
+    FindingCode.BACKUP_MISSING,
+    FindingCode.BACKUP_OLD,
+    FindingCode.BACKUP_NOT_OFF_CLUSTER,
+    FindingCode.BACKUP_UNVERIFIED,
+)
 _MEMBER_CODES = (FindingCode.MEMBER_FAILED, FindingCode.WORK_IN_PROGRESS)
 _UNREAD_CODES = (FindingCode.API_INCOMPLETE, FindingCode.NOT_READ, FindingCode.LOGIN_PENDING)
 _SYMPTOMS = (Disruption.MEMBER_AWAY, Disruption.STOP)
@@ -37,6 +52,14 @@ _CODES = {
         FindingCode.API_UNAVAILABLE,
         FindingCode.API_INCOMPLETE,
         FindingCode.STATE_UNKNOWN,
+    ),
+    Disruption.SLOWNESS: (
+        FindingCode.MEMBER_SLOW,
+        FindingCode.QUORUM_SLOW,
+        FindingCode.DISK_SLOW,
+        FindingCode.NETWORK_SLOW,
+        FindingCode.CLIENT_LOAD,
+        FindingCode.REQUESTS_SLOW,
     ),
     Disruption.MEMBER_RESET: (FindingCode.POD_WAITING,),
     Disruption.ROLLOUT: (FindingCode.OPERATOR_PROGRESSING,),
@@ -53,25 +76,25 @@ _CODES = {
     ),
 }
 
+_Period = tuple[Sequence[FindingEvent], float, Outcome]  # the changes, the end, and how it ended
 
-def list_finding_entries(
-    changes: Iterable[FindingEvent], started: float, visible_keys: Collection[str] = ()
-) -> Iterator[HistoryEntry]:
-    """``started`` is when etcdtui began to watch. Open findings in ``visible_keys`` get a short text."""
-    for stages, end, outcome in _list_periods(changes):
-        for stage in stages:
+
+def list_finding_entries(changes: Iterable[FindingEvent], started: float) -> Iterator[HistoryEntry]:
+    """``started`` is when etcdtui began to watch."""
+    for period, end, outcome in _list_periods(changes):
+        for stage in _list_stages(period, end):
             finding, is_early = stage.finding, stage.at - started < STARTUP_SECONDS
             if _was_only_unread(stage, end, started) or (is_early and finding.code in _UNREAD_CODES):
                 continue
-            is_visible = outcome is Outcome.ONGOING and finding.key in visible_keys and stage is stages[-1]
-            entry = _make_entry(finding, stage.at, end, outcome, is_visible=is_visible)
-            yield replace(entry, is_start_known=not is_early)
+            yield replace(_make_entry(finding, stage.at, end, outcome), is_start_known=not is_early)
 
 
 def _was_only_unread(stage: FindingEvent, end: float, started: float) -> bool:
     """Return whether the finding only shows that etcdtui was still connecting, or was between two polls."""
     finding, was_connecting = stage.finding, end - started < STARTUP_SECONDS
     was_brief = end - stage.at <= MAX_POLL_GAP_SECONDS
+    if finding.code is FindingCode.LEADERS_DIFFER:
+        return end - stage.at <= CATCH_UP_SECONDS  # an election, which has its own entry
     if finding.code is FindingCode.STATE_UNKNOWN:
         return was_connecting or was_brief
     return (
@@ -79,20 +102,40 @@ def _was_only_unread(stage: FindingEvent, end: float, started: float) -> bool:
     )
 
 
-def _list_periods(changes: Iterable[FindingEvent]) -> Iterator[tuple[Sequence[FindingEvent], float, Outcome]]:
-    open_stages: dict[str, list[FindingEvent]] = {}
+def _list_periods(changes: Iterable[FindingEvent]) -> Iterator[_Period]:
+    """Yield the changes of each finding while it lasted. It may drop out of sight for a moment."""
+    periods: dict[str, _Period] = {}
     for change in changes:
         finding = change.finding
+        earlier, end, outcome = periods.get(finding.key, ((), -math.inf, Outcome.UNKNOWN))
         is_work = finding.code in (FindingCode.WORK_IN_PROGRESS, FindingCode.OPERATOR_PROGRESSING)
-        if change.appeared and (is_work or finding.severity in URGENT_SEVERITIES):
-            _add_stage(open_stages.setdefault(finding.key, []), change)
-        elif stages := open_stages.get(finding.key):
-            if change.appeared and finding.code is stages[-1].finding.code:
+        if change.appeared and (is_work or _is_fault(finding)):
+            if earlier and (outcome is Outcome.ENDED or change.at - end > MAX_POLL_GAP_SECONDS):
+                yield earlier, end, outcome
+                earlier = ()
+            periods[finding.key] = (*earlier, change), math.inf, Outcome.ONGOING
+        elif outcome is Outcome.ONGOING:
+            if change.appeared and finding.code is earlier[-1].finding.code:
                 continue  # it has only eased to advice
             is_over = change.is_solved or finding.severity is Severity.GOOD
-            yield open_stages.pop(finding.key), change.at, Outcome.ENDED if is_over else Outcome.UNKNOWN
-    for stages in open_stages.values():
-        yield stages, math.inf, Outcome.ONGOING
+            periods[finding.key] = earlier, change.at, Outcome.ENDED if is_over else Outcome.UNKNOWN
+    yield from periods.values()
+
+
+def _is_fault(finding: Finding) -> bool:
+    if finding.severity is Severity.ADVICE and finding.code in _CODES[Disruption.SLOWNESS]:
+        return finding.harms_clients or finding.code is FindingCode.CLIENT_LOAD
+    return finding.severity in URGENT_SEVERITIES and finding.code not in _STANDING_CODES
+
+
+def _list_stages(changes: Iterable[FindingEvent], end: float) -> list[FindingEvent]:
+    stages: list[FindingEvent] = []
+    for change in changes:
+        # A member that is coming back looks cut off or slow for a moment.
+        is_diagnosed = any(_classify(stage.finding) not in _SYMPTOMS for stage in stages)
+        if not (is_diagnosed and end - change.at <= RECOVERY_SECONDS):
+            _add_stage(stages, change)
+    return stages
 
 
 def _add_stage(stages: list[FindingEvent], change: FindingEvent) -> None:
@@ -134,35 +177,37 @@ def _classify(finding: Finding) -> Disruption:
     return next((kind for kind, codes in _CODES.items() if finding.code in codes), Disruption.OTHER)
 
 
-def _make_entry(
-    finding: Finding, start: float, end: float, outcome: Outcome, *, is_visible: bool
-) -> HistoryEntry:
+def _make_entry(finding: Finding, start: float, end: float, outcome: Outcome) -> HistoryEntry:
     kind = _classify(finding)
     if kind is Disruption.ROLLOUT and finding.severity not in URGENT_SEVERITIES:
         return make_rollout(finding.subject, start, end, outcome)
     text = finding.summary.removesuffix(".")
-    if OPEN_RESTORE_KEY in finding.effect_of:  # its summary blames the restore, whatever the cause
-        text = _name_cause(finding) if kind is Disruption.OTHER else text
-    elif is_visible:
-        text = _name_cause(finding)
+    if OPEN_RESTORE_KEY in finding.effect_of and kind is Disruption.OTHER and finding.cause:
+        text = (
+            f"{finding.subject}: {finding.cause.label}"  # its summary blames the restore, whatever the cause
+        )
     has_new_ids = finding.code is FindingCode.CLUSTER_IDS_DIFFER or finding.cause is Cause.ADDRESS_REUSED
     if has_new_ids and end - start <= CATCH_UP_SECONDS:
         kind = Disruption.NEW_CLUSTER
-    nodes = (finding.subject,) if finding.subject else ()
-    key = f"{finding.key} {finding.code} {finding.cause if kind is Disruption.OTHER else kind}"
-    entry = HistoryEntry(start, end, text, finding.severity, outcome, kind, nodes, key)
+    entry = HistoryEntry(
+        start,
+        end,
+        text,
+        finding.severity,
+        outcome,
+        kind,
+        nodes=(finding.subject,) if finding.subject else (),
+        key=f"{finding.key} {finding.code} {finding.cause if kind is Disruption.OTHER else kind}",
+        cause=finding.cause if finding.cause and kind not in _SYMPTOMS else "",
+        finding_keys=(finding.key, make_reported_member_key(finding.subject)),
+        effect_of=finding.effect_of,
+    )
     if finding.code is FindingCode.QUORUM_LOST:
         return replace(entry, rank=Rank.OUTAGE, expects=OUTAGE_EFFECTS)
     if finding.code is FindingCode.MEMBER_FAILED and kind is not Disruption.NO_SERVICE:
         rank = Rank.FAILURE if kind in _SYMPTOMS else Rank.DIAGNOSED_FAILURE
         return replace(entry, rank=rank, expects=FAILURE_EFFECTS | ({kind} & {Disruption.HOST_AWAY}))
+    if kind is Disruption.SLOWNESS:
+        severity = finding.severity if entry.is_fault else Severity.WARNING
+        return replace(entry, severity=severity, rank=Rank.FAILURE, expects=SLOWNESS_EFFECTS)
     return mark_routine_work(entry)
-
-
-def _name_cause(finding: Finding) -> str:
-    name = finding.code.replace("-", " ")
-    if finding.cause and finding.cause is not Cause.UNKNOWN:
-        name = finding.cause.label
-    elif finding.code is FindingCode.MEMBER_FAILED and finding.severity is not Severity.CRITICAL:
-        name = "needs a diagnosis"  # no vote is known to be lost
-    return f"{finding.subject or 'Cluster'}: {name}"

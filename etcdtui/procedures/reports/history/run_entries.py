@@ -12,6 +12,7 @@ from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.lock import LONG_PAUSE_SECONDS
 from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS
+from etcdtui.model.diagnosis.cause_info import RepairKind
 from etcdtui.model.findings.finding import Severity
 from etcdtui.procedures.engine.cluster_changes import changes_cluster, list_changed_hosts
 from etcdtui.procedures.engine.finished_runs import FinishedRun
@@ -21,6 +22,7 @@ from etcdtui.procedures.engine.procedure import Procedure, describe_remaining_wo
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord, find_first_start
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, build_from_parameters, rebuild_procedure
+from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.replace.decision import Replacement
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.procedures.reports.history.expectations import EFFECTS_BY_RUN_KIND
@@ -33,6 +35,17 @@ from etcdtui.procedures.states import Ending
 from etcdtui.text import join_with_and
 
 MAX_ATTENDED_AGE_SECONDS = 7 * 86400.0  # a restore or a replacement matters for longer than other events
+_RESULT_BY_REPAIR = {
+    RepairKind.START_KUBELET: "kubelet started",
+    RepairKind.RESTART_FROZEN: "etcd restarted",
+    RepairKind.RESTART_HUNG: "etcd restarted",
+    RepairKind.RESTORE_MANIFEST: "manifest moved back",
+    RepairKind.RENEW_INVALID_CERTIFICATE: "certificates renewed",
+    RepairKind.RENEW_EXPIRING_CERTIFICATE: "certificates renewed",
+    RepairKind.SYNC_CLOCK: "clock synchronized",
+    RepairKind.FREE_DISK: "disk space freed",
+    RepairKind.CLEAR_NOSPACE: "NOSPACE alarm cleared",
+}
 
 
 def list_run_entries(
@@ -60,8 +73,8 @@ def _convert_own_run(run: RunRecord) -> HistoryEntry:
     # Abandoning a run or tidying up after it may come days later.
     end = max((x.at for x in run.entries if x.kind == "finished" or x.step), default=run.started_at)
     entry = HistoryEntry(run.first_started_at, end, run.title, key=run.id, rank=Rank.RUN)
-    if describe_incompleteness(run):
-        entry = _mark_partly_done(entry, run.title)
+    if remaining_work := describe_incompleteness(run):
+        entry = _mark_partly_done(entry, run.title, remaining_work)
     elif run.ending is Ending.DONE:
         entry = replace(entry, text=f"{run.title}: done", severity=Severity.GOOD, outcome=Outcome.ENDED)
     elif run.is_alive:
@@ -95,14 +108,17 @@ def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
         with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):
             procedure = build_from_parameters(run.kind, run.id, "cluster", record.parameters)
             keys = [step.key for step in procedure.steps]
-            if describe_remaining_work(build_history(record.entries), keys, procedure.incomplete):
-                entry = _mark_partly_done(entry, run.title)
+            history = build_history(record.entries)
+            if remaining_work := describe_remaining_work(history, keys, procedure.incomplete):
+                entry = _mark_partly_done(entry, run.title, remaining_work)
             entry = _add_changes(entry, procedure, record.entries, record.hosts)
     return _name_owner(entry, run.who)
 
 
-def _mark_partly_done(entry: HistoryEntry, title: str) -> HistoryEntry:
-    return replace(entry, text=f"{title}: partly done", severity=Severity.ADVICE, outcome=Outcome.ENDED)
+def _mark_partly_done(entry: HistoryEntry, title: str, remaining_work: str) -> HistoryEntry:
+    note = HistoryEntry(entry.end, entry.end, f"At its end: {remaining_work}", None)
+    text = f"{title}: partly done"
+    return replace(entry, text=text, severity=Severity.ADVICE, outcome=Outcome.ENDED, details=(note,))
 
 
 def _add_changes(
@@ -112,8 +128,8 @@ def _add_changes(
     hosts: Mapping[str, tuple[str, str]],
 ) -> HistoryEntry:
     """A run explains nothing before its first change, or while it is interrupted."""
-    if entry.severity is Severity.GOOD and _adds_successors(procedure):
-        entry = replace(entry, text=f"{join_with_and(procedure.replaced_nodes)} replaced")
+    if entry.severity is Severity.GOOD and (result := _describe_result(procedure)):
+        entry = replace(entry, text=result)
     changing_keys = {step.key for step in procedure.steps if changes_cluster(procedure, step)}
     changed_hosts = list_changed_hosts(procedure, build_history(journal))
     start = next((line.at for line in journal if line.step in changing_keys), None)
@@ -130,7 +146,7 @@ def _add_changes(
         entry,
         nodes=tuple(hosts.get(host, ("", ""))[0] or host for host in changed_hosts),
         expects=EFFECTS_BY_RUN_KIND[procedure.kind],
-        details=tuple(_iter_outage_details(procedure, build_history(journal))),
+        details=(*entry.details, *_iter_outage_details(procedure, build_history(journal))),
         active_periods=(*periods, (start, entry.end)),
     )
 
@@ -149,9 +165,14 @@ def _iter_outage_details(procedure: Procedure, history: RunHistory) -> Iterator[
         yield HistoryEntry(waited_at, waited_at, outage.rstrip("."), None)
 
 
-def _adds_successors(procedure: Procedure) -> bool:
+def _describe_result(procedure: Procedure) -> str:
+    """Name the cure, or return "" if the run's title does."""
     decision = procedure.decision
-    return isinstance(decision, Replacement) and all(member.needs_successor for member in decision.members)
+    if isinstance(decision, Replacement) and all(member.needs_successor for member in decision.members):
+        return f"{join_with_and(procedure.replaced_nodes)} replaced"
+    if isinstance(decision, RepairDecision) and (repair := decision.cause.info.repair):
+        return f"{decision.name} repaired: {_RESULT_BY_REPAIR[repair.kind]}"
+    return ""
 
 
 def _name_owner(entry: HistoryEntry, who: OperatorProcess) -> HistoryEntry:

@@ -8,10 +8,12 @@ import pytest
 from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.model.cluster.alerts import Alert
 from etcdtui.model.cluster.disruption import Disruption
+from etcdtui.model.cluster.measurements.log_review import LoggedEvent
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import OPEN_RESTORE_KEY, Finding, Severity
 from etcdtui.procedures.engine.finished_runs import FinishedRun
+from etcdtui.procedures.reports.history.build import convert_logged_event
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.procedures.reports.history.expectations import EFFECTS_BY_RUN_KIND, REBOOT_EFFECTS, make_rollout
 from etcdtui.procedures.reports.history.finding_entries import list_finding_entries
@@ -175,3 +177,82 @@ def test_new_cluster_id_is_expected_only_for_a_moment_of_a_restore(kind, seconds
         make_failure(Cause.ADDRESS_REUSED), 200, 200 + seconds
     )
     assert len(list_lines(changes, replace(RUN, expects=EFFECTS_BY_RUN_KIND[kind]))) == line_count
+
+
+def make_logged(kind, node, *times, last_seen_at=None):
+    occurrences = tuple((last_seen_at or at, at) for at in times)
+    event = LoggedEvent(
+        times[0], times[-1], f"{node} {kind}", kind=kind, members=(node,), occurrences=occurrences
+    )
+    return convert_logged_event(event)
+
+
+@pytest.mark.parametrize("kind", [Disruption.CRASH, Disruption.KILL, Disruption.RESTART_LOOP])
+@pytest.mark.parametrize(("node", "start", "line_count"), [("m3", 210, 1), ("m1", 210, 2), ("m3", 900, 2)])
+def test_failure_holds_what_its_own_member_logs_meanwhile(kind, node, start, line_count):
+    logged = make_logged(kind, node, start, start + 10, start + 20, start + 30)
+    assert len(list_lines(report(make_failure(Cause.DATA_DAMAGED), 200, 300), logged)) == line_count
+
+
+def test_run_holds_no_crash():
+    assert list_lines([], RUN, make_logged(Disruption.CRASH, "m3", 200)) == ["run", "m3 crash"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "node", "times", "line_count"),
+    [
+        (Disruption.KILL, "m3", (200, 800), 1),
+        pytest.param(Disruption.KILL, "m3", (200, 1500), 2, id="one kill afterwards"),
+        pytest.param(Disruption.KILL, "m1", (200,), 2, id="kill on another node"),
+        (Disruption.RESTART_LOOP, "m1", (20, 200, 300, 800), 1),
+        pytest.param(Disruption.RESTART_LOOP, "m1", range(110, 400, 30), 2, id="more than a run causes"),
+        pytest.param(Disruption.RESTART_LOOP, "m1", (800, 1000, 1100, 1200, 1300), 2, id="loop afterwards"),
+    ],
+)
+def test_run_holds_logged_starts_only_if_the_rest_are_no_fault(kind, node, times, line_count):
+    assert len(list_lines([], RUN, make_logged(kind, node, *times))) == line_count
+
+
+@pytest.mark.parametrize(("cause", "line_count"), [(None, 1), (Cause.CLOCK_SKEW, 2)])
+def test_failure_holds_another_finding_about_its_member_unless_that_has_its_own_cause(cause, line_count):
+    other = Finding(FindingCode.CLOCK_OFF, "clock", Severity.WARNING, "Wrong.", subject="m3", cause=cause)
+    changes = report(make_failure(Cause.DATA_DAMAGED), 200, 400) + report(other, 250, 390)
+    assert len(list_lines(changes)) == line_count
+
+
+def test_member_that_looks_cut_off_while_it_returns_keeps_its_diagnosis():
+    changes = report(make_failure(Cause.PROCESS_EXITED), 200) + report(make_failure(Cause.CUT_OFF), 220, 221)
+    assert list_lines(changes) == ["m3: process-ended (lasted 21 s)"]
+
+
+def test_fault_that_drops_out_of_sight_for_one_poll_is_one_entry():
+    changes = report(QUORUM_LOST, 100, 110, is_solved=False) + report(QUORUM_LOST, 111, 140)
+    assert list_lines(changes) == ["Quorum lost (lasted 40 s)"]
+
+
+@pytest.mark.parametrize(
+    ("causes", "start", "line_count"),
+    [
+        ((Cause.DATA_DAMAGED, Cause.DATA_DAMAGED), 205, 1),
+        ((Cause.DATA_DAMAGED, Cause.DATA_DAMAGED), 260, 2),
+        ((Cause.DATA_DAMAGED, Cause.DATA_WIPED), 205, 2),
+        ((Cause.CRASH_LOOP, Cause.CRASH_LOOP), 205, 2),
+    ],
+)
+def test_members_share_a_line_only_if_they_fail_together_for_one_known_reason(causes, start, line_count):
+    changes = report(make_failure(causes[0], "m2"), 200, 400) + report(make_failure(causes[1]), start, 400)
+    assert len(list_lines(changes)) == line_count
+
+
+@pytest.mark.parametrize(
+    ("last_seen_at", "lines"),
+    [(100, ["m3 rebooted without shutting down"]), (600, ["m3 booted", "m3 kill"])],
+)
+def test_boot_is_unclean_only_if_it_has_ended_the_killed_run(last_seen_at, lines):
+    kill = make_logged(Disruption.KILL, "m3", 700, last_seen_at=last_seen_at)
+    assert list_lines([], make_boot("m3", 300), kill) == lines
+
+
+def test_lack_of_a_backup_is_no_event():
+    missing = Finding(FindingCode.BACKUP_MISSING, "backup", Severity.WARNING, "No backup found.")
+    assert list_lines(report(missing, 100, 200)) == []

@@ -127,6 +127,17 @@ def test_fault_is_solved_only_if_its_source_has_responded_recently(code, age, is
     assert (timeline.events[-1].appeared, timeline.events[-1].is_solved) == (False, is_solved)
 
 
+@pytest.mark.parametrize(("seconds", "is_solved"), [(30, True), (90, False)])
+def test_fault_is_solved_afterwards_only_if_its_source_responds_again_soon(seconds, is_solved):
+    timeline = Timeline()
+    record_findings(timeline, NOW - seconds - 1, [SLOW])
+    unread = replace(make_healthy_view(), endpoints=(), now=NOW - seconds)
+    timeline.update(unread, assess_cluster_health(unread), [])
+    assert not timeline.events[-1].is_solved
+    record_findings(timeline, NOW, [])
+    assert (timeline.events[-1].at, timeline.events[-1].is_solved) == (NOW - seconds, is_solved)
+
+
 def test_finding_is_recorded_again_when_its_severity_increases():
     timeline = Timeline()
     record_findings(timeline, NOW, [SLOW])

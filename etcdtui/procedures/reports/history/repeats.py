@@ -1,0 +1,102 @@
+"""Puts repeats, and the same fault of several members, on one line."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from operator import attrgetter
+
+from etcdtui.model.cluster.disruption import Disruption
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.logs.episodes import group_periods
+from etcdtui.model.logs.formatting import format_took
+from etcdtui.procedures.reports.history.entry import (
+    HistoryEntry,
+    Outcome,
+    Rank,
+    format_upper_bound,
+    sort_entries,
+)
+from etcdtui.text import join_with_and
+
+REPEAT_SECONDS = 600.0  # the longest pause between entries that share a line
+SAME_FAULT_SECONDS = 30.0  # between the failures of members that share a line
+VERB_BY_KIND = {
+    Disruption.BOOT: "booted",
+    Disruption.START: "started",
+    Disruption.RESTART: "restarted",
+    Disruption.DEFRAGMENTATION: "defragmented",
+    Disruption.HANDOVER: "handed over the leadership",
+}
+
+
+def merge_repeats(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+    series: dict[str, list[HistoryEntry]] = defaultdict(list)
+    for entry in sorted(entries, key=attrgetter("start")):
+        kind = Disruption.RESTART if entry.kind is Disruption.START else entry.kind
+        if key := kind if _is_recorded_work(entry) else entry.key:
+            series[f"{key} {entry.severity}"].append(entry)
+        else:
+            yield entry
+    for similar in series.values():
+        for group in group_periods(similar, attrgetter("start", "end"), REPEAT_SECONDS):
+            yield group[0] if len(group) == 1 else _merge_group(group)
+
+
+def _merge_group(group: Sequence[HistoryEntry]) -> HistoryEntry:
+    first, last = group[0], max(group, key=attrgetter("end"))
+    merged = replace(last, start=first.start, details=_list_parts(group))
+    if not _is_recorded_work(first):
+        return replace(merged, count=len(group))
+    nodes = sorted({node for entry in group for node in entry.nodes})
+    count = f", {len(group)} times in all" if len(group) > len(nodes) else ""
+    verb = VERB_BY_KIND[
+        first.kind if all(entry.kind is first.kind for entry in group) else Disruption.RESTART
+    ]
+    span = f"within {format_upper_bound(last.end - first.start)}"
+    if first.kind is Disruption.DEFRAGMENTATION:
+        span = f"up to {format_took(max(entry.end - entry.start for entry in group))}"
+    return replace(merged, text=f"{join_with_and(nodes)} {verb}{count} ({span})")
+
+
+def _is_recorded_work(entry: HistoryEntry) -> bool:
+    return (
+        entry.kind in VERB_BY_KIND
+        and entry.outcome is Outcome.RECORDED
+        and len(entry.nodes) == 1
+        and not entry.is_fault
+    )
+
+
+def merge_common_failures(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+    series: dict[tuple[str, Outcome], list[HistoryEntry]] = defaultdict(list)
+    for entry in sorted(entries, key=attrgetter("start", "nodes")):
+        if entry.rank is Rank.DIAGNOSED_FAILURE and entry.count == 1 and _has_specific_cause(entry):
+            series[entry.cause, entry.outcome].append(entry)
+        else:
+            yield entry
+    for similar in series.values():
+        for group in group_periods(similar, attrgetter("start", "start"), SAME_FAULT_SECONDS):
+            first, *others = sorted(group, key=attrgetter("nodes"))
+            names = [node for other in others for node in other.nodes]
+            if not names:
+                yield from group
+                continue
+            yield replace(
+                first,
+                start=group[0].start,
+                end=max(entry.end for entry in group),
+                text=f"{first.text}. Also on {join_with_and(names)}",
+                nodes=(*first.nodes, *names),
+                details=_list_parts(group),
+            )
+
+
+def _has_specific_cause(entry: HistoryEntry) -> bool:
+    """Two members may crash for different reasons that no rule knows."""
+    return entry.cause not in ("", Cause.CRASH_LOOP)
+
+
+def _list_parts(group: Iterable[HistoryEntry]) -> tuple[HistoryEntry, ...]:
+    return sort_entries(part for entry in group for part in (replace(entry, details=()), *entry.details))
