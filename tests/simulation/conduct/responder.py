@@ -74,7 +74,7 @@ class Responder:
         open_run.is_fault_present = lambda: False
 
     def _must_take_over_restore(self):
-        """An undo that was declined has left the lock with its restore, which a colleague does not have yet."""
+        """A declined undo has left the lock with its restore, which a colleague does not have yet."""
         undone = self._open_run.run.undone
         is_locked = undone and undone.procedure.id in self._world.cluster.lock_holders.values()
         return is_locked and self._conduct.returns is Person.COLLEAGUE
