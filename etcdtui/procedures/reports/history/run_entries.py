@@ -12,7 +12,7 @@ from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.lock import LONG_PAUSE_SECONDS
 from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS
-from etcdtui.model.diagnosis.cause_info import RepairKind
+from etcdtui.model.diagnosis.causes import RepairKind
 from etcdtui.model.findings.finding import Severity
 from etcdtui.procedures.engine.cluster_changes import changes_cluster, list_changed_hosts
 from etcdtui.procedures.engine.finished_runs import FinishedRun
