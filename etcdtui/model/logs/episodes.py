@@ -219,7 +219,7 @@ def _make_leader_episode(host: str, kind: EpisodeKind, gaps: Sequence[LeaderGap]
 
 def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
     crashes = [run.crash for run in history.runs if run.crash]
-    last_seen_by_kill = {
+    last_seen_at_by_restart = {
         run.next_start: run.last_seen_at for run in history.runs if run.was_killed and run.next_start
     }
     after_stop = {run.next_start for run in history.runs if run.stop and not run.crash}
@@ -227,7 +227,7 @@ def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
     # A single run may end without a word because its node was rebooted.
     for kind, entries, min_severe_count in (
         (EpisodeKind.CRASHES, crashes, 1),
-        (EpisodeKind.KILLS, list(last_seen_by_kill), 2),
+        (EpisodeKind.KILLS, list(last_seen_at_by_restart), 2),
         (EpisodeKind.RESTART_LOOP, looping, 1),
     ):
         max_pause = SLOW_LOOP_SECONDS if kind is EpisodeKind.RESTART_LOOP else RESTART_LOOP_SECONDS
@@ -238,7 +238,7 @@ def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
             episode = LogEpisode(
                 history.host, kind, first.at, group[-1].at, count, None, count >= min_severe_count, first
             )
-            periods = tuple((last_seen_by_kill.get(entry) or entry.at, entry.at) for entry in group)
+            periods = tuple((last_seen_at_by_restart.get(entry) or entry.at, entry.at) for entry in group)
             yield replace(episode, occurrences=periods)
 
 

@@ -110,26 +110,24 @@ def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
                 "Power off the hosts whose data you do not want, then plan again. Or undo that restore.",
                 code=Refusal.NO_HOST,
             )
-    if old := next((old for old in survey.moved if _is_replaced_but_newer(survey, old, survivor)), None):
+    if old := next((old for old in survey.moved if _is_replaced_but_newer(old, survivor)), None):
         raise NotAllowed(
-            f"The data on {survivor.host} is from a restore, and nothing was written to it since. "
-            f"{old.host} still has newer data from before that restore.",
+            f"A restore or an undo has moved data aside on {old.host} that was written later than the data "
+            f"on {survivor.host}.",
             Advice(
-                f"To return to the newer data, undo that restore ({format_key(WriteKey.UNDO_RESTORE)}). "
-                "To keep the restored data, run:",
+                f"To return to that data, undo the restore ({format_key(WriteKey.UNDO_RESTORE)}). "
+                f"To continue with the data on {survivor.host}, run:",
                 format_cli_command("restore --quorum --host", survivor.host),
             ),
             code=Refusal.NO_HOST,
         )
 
 
-def _is_replaced_but_newer(survey: Survey, old: Survivor, survivor: Survivor) -> bool:
+def _is_replaced_but_newer(old: Survivor, survivor: Survivor) -> bool:
     """A restore raises the revision, so only the times of the last writes can be compared."""
-    if not old.foreign or old.is_from_other_cluster(survey.view.openshift):
+    if not old.foreign or old.last_write_time is None or survivor.last_write_time is None:
         return False
-    if old.last_write_time is None or survivor.last_write_time is None:
-        return False
-    return survivor.last_write_time < old.last_write_time <= survey.view.now
+    return survivor.last_write_time < old.last_write_time
 
 
 def explain_snapshot_route(candidate: RecoveryHostCandidate) -> str:

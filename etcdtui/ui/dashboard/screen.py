@@ -165,6 +165,10 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self.latency.show_latencies(state.health, state.view.now, is_measured=state.view.host_gap is None)
         self._show_events(state, is_open=self._get_focused_pane_number() == EVENTS)
         self._rearrange_panes()
+        self._follow_selection()
+        self._update_graphs(state)
+        if not self._is_verdict_drawn and not state.is_connecting:
+            self.call_after_refresh(self._fill_remaining_panes)
 
     def _show_events(self, state: ScreenState, *, is_open: bool) -> None:
         """Whoever opens the pane wants the whole history."""
@@ -172,10 +176,6 @@ class DashboardScreen(BaseScreen, CachedWidget):
         if not state.is_connecting:
             visible = () if is_open else self._list_visible_findings(state)
             self.events_pane.show_events(state, {finding.key for finding in visible})
-        self._follow_selection()
-        self._update_graphs(state)
-        if not self._is_verdict_drawn and not state.is_connecting:
-            self.call_after_refresh(self._fill_remaining_panes)
 
     def _fill_remaining_panes(self) -> None:
         """Draw the detail and the graphs for the first time. Their modules must not delay the verdict."""

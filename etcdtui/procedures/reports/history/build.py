@@ -14,6 +14,7 @@ from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, Logged
 from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.logs.routine import MAX_JOIN_SECONDS
 from etcdtui.model.sources.unknown import get_seen
@@ -70,9 +71,11 @@ def convert_logged_event(event: LoggedEvent) -> HistoryEntry:
 
 
 def _drop_first_starts(logs: LogReview) -> list[LoggedEvent]:
-    """A start with which the logs begin only shows how far back they go."""
+    """Starts with which several logs begin only show how far back they go. One alone may be a rollout's."""
     last_at = logs.start + MAX_JOIN_SECONDS
-    return [event for event in logs.events if event.kind is not Disruption.START or event.start > last_at]
+    first = [event for event in logs.events if event.kind is Disruption.START and event.start <= last_at]
+    is_common = len(first) > 1 or len(logs.members) == 1
+    return [event for event in logs.events if not (is_common and event in first)]
 
 
 def _is_same_work(watched: HistoryEntry, recorded: HistoryEntry) -> bool:
@@ -119,8 +122,9 @@ def _list_platform_entries(view: ClusterView) -> Iterator[HistoryEntry]:
             if run.finished and (run.failed_probe or run.reason == "OOMKilled"):
                 cause = f"its {run.failed_probe} probe failed" if run.failed_probe else "out of memory"
                 text = f"etcd on {inspection.name} was killed: {cause}"
-                nodes = (inspection.name,)
-                yield HistoryEntry(run.finished, run.finished, text, Severity.CRITICAL, nodes=nodes, key=text)
+                entry = HistoryEntry(run.finished, run.finished, text, Severity.CRITICAL, key=text)
+                diagnosis = Cause.CRASH_LOOP if run.failed_probe else Cause.OUT_OF_MEMORY
+                yield replace(entry, nodes=(inspection.name,), cause=diagnosis)
 
 
 def _list_boots(view: ClusterView) -> Iterator[HistoryEntry]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from etcdtui.model.cluster.disruption import Disruption
@@ -18,60 +18,79 @@ FAILURE_NOTICE_SECONDS = 5.0  # until a failed member is reported
 OUTAGE_NOTICE_SECONDS = 30.0  # the API fails at once, but a loss of quorum is reported only when confirmed
 AFTERMATH_SECONDS = 120.0  # the API and the operator's conditions recover this much later than etcd
 ABSENCES = (Disruption.MEMBER_AWAY, Disruption.MEMBER_RESET, Disruption.HOST_AWAY, Disruption.BOOT)
-_NEW_LEADER = (Disruption.HANDOVER, Disruption.ELECTION, Disruption.LEADER_CHANGE)
+_LEADER_CHANGE_KINDS = (Disruption.HANDOVER, Disruption.ELECTION, Disruption.LEADER_CHANGE)
 
 
-def find_holder(entry: HistoryEntry, causes: Sequence[HistoryEntry]) -> HistoryEntry | None:
+def find_holder(entry: HistoryEntry, causes: Iterable[HistoryEntry]) -> HistoryEntry | None:
     """Return the first of ``causes`` that the entry belongs in."""
-    causes = [cause for cause in causes if cause.rank < entry.rank]
+    nearby = [cause for cause in causes if cause.rank < entry.rank and _is_near(entry, cause)]
     if entry.occurrences:
-        holder = next((cause for cause in causes if _is_evidence(entry, cause)), None)
-        return holder or _find_cause_of_occurrences(entry, causes)
-    return next((cause for cause in causes if is_effect(entry, cause) or _is_evidence(entry, cause)), None)
+        return _find_holder_of_occurrences(entry, nearby)
+    return next((cause for cause in nearby if is_effect(entry, cause) or _is_evidence(entry, cause)), None)
 
 
-def _find_cause_of_occurrences(entry: HistoryEntry, causes: Sequence[HistoryEntry]) -> HistoryEntry | None:
-    """A boot and a restore may each explain some of the starts that a log sums up."""
-    is_loop = entry.kind is Disruption.RESTART_LOOP
-    counts: Counter[int] = Counter()
+def _is_near(entry: HistoryEntry, cause: HistoryEntry) -> bool:
+    end = max(cause.end, cause.active_periods[-1][1]) if cause.active_periods else cause.end
+    return cause.start - AFTERMATH_SECONDS <= entry.end and entry.start <= end + AFTERMATH_SECONDS
+
+
+def _find_holder_of_occurrences(entry: HistoryEntry, causes: Sequence[HistoryEntry]) -> HistoryEntry | None:
+    """A fault, a boot and a restore may each explain some of the starts that a log sums up."""
+    faults = [cause for cause in causes if _can_explain_log(cause, entry)]
+    is_start = entry.kind in (Disruption.RESTART_LOOP, Disruption.KILL)
+    holder: HistoryEntry | None = None
+    counts: Counter[int] = Counter()  # by the index of the cause
     unexplained_count = 0
     for _, at in entry.occurrences:
+        if fault := next((fault for fault in faults if _has_lasted_around(fault, at)), None):
+            holder = holder or fault
+            continue
         occurrence = replace(entry, start=at, end=at)
         index = next((index for index, cause in enumerate(causes) if is_effect(occurrence, cause)), None)
-        if index is None or (is_loop and counts[index] > MAX_EXPECTED_REPEATS):
+        if index is None or (is_start and counts[index] > MAX_EXPECTED_REPEATS):
             unexplained_count += 1
         else:
             counts[index] += 1
-        if unexplained_count > (MAX_EXPECTED_REPEATS if is_loop else 0):
+        if unexplained_count > (MAX_EXPECTED_REPEATS if entry.kind is Disruption.RESTART_LOOP else 0):
             return None
-    return causes[min(counts)] if counts else None
+    return holder or (causes[min(counts)] if counts else None)
+
+
+def _can_explain_log(fault: HistoryEntry, entry: HistoryEntry) -> bool:
+    if not fault.is_fault or fault.rank < Rank.DIAGNOSED_FAILURE:
+        return False
+    if entry.kind is Disruption.WAITS and fault.kind is Disruption.SLOWNESS:
+        return True  # one slow member delays them all
+    return is_on_nodes(entry, fault) and (fault.rank is Rank.DIAGNOSED_FAILURE or entry.kind in fault.expects)
+
+
+def _has_lasted_around(fault: HistoryEntry, at: float) -> bool:
+    """Slowness is reported only once it has recurred."""
+    lead_seconds = AFTERMATH_SECONDS if fault.kind is Disruption.SLOWNESS else SAME_EVENT_SECONDS
+    return fault.start - lead_seconds <= at <= fault.end + SAME_EVENT_SECONDS
 
 
 def _is_evidence(entry: HistoryEntry, fault: HistoryEntry) -> bool:
     """Return whether the entry tells of the same incident as a member's fault."""
     if not fault.is_fault or fault.rank < Rank.DIAGNOSED_FAILURE:
         return False
-    if entry.kind in _NEW_LEADER and fault.kind is not Disruption.SLOWNESS:
-        is_prompt = -FAILURE_NOTICE_SECONDS <= entry.start - fault.start <= SAME_EVENT_SECONDS
-        return is_prompt and entry.outcome is Outcome.RECORDED
-    if entry.start > fault.end + AFTERMATH_SECONDS or entry.end < fault.start - SAME_EVENT_SECONDS:
+    delay = entry.start - fault.start
+    if entry.kind in _LEADER_CHANGE_KINDS and fault.kind is not Disruption.SLOWNESS:
+        return entry.outcome is Outcome.RECORDED and -FAILURE_NOTICE_SECONDS <= delay <= SAME_EVENT_SECONDS
+    if delay < -SAME_EVENT_SECONDS or entry.end > fault.end + AFTERMATH_SECONDS:
         return False
-    is_within = fault.start - SAME_EVENT_SECONDS <= entry.start and entry.end <= fault.end + AFTERMATH_SECONDS
-    is_brief = entry.end - entry.start <= SAME_EVENT_SECONDS
     if any(key in entry.effect_of for key in fault.finding_keys):
-        return is_within
-    if entry.start > fault.end + SAME_EVENT_SECONDS:
+        return True
+    if not entry.is_fault or entry.start > fault.end + SAME_EVENT_SECONDS:
         return False
-    if entry.kind is Disruption.WAITS and fault.kind is Disruption.SLOWNESS:
-        return True  # one slow member delays them all
+    is_passing = entry.outcome is not Outcome.RECORDED and entry.end - entry.start <= SAME_EVENT_SECONDS
     if entry.kind is Disruption.NO_SERVICE and fault.kind is Disruption.HOST_AWAY:
-        return is_within and is_brief  # a request may still be sent to that host's API server
-    if not is_on_nodes(entry, fault):
+        return is_passing  # a request may still be sent to that host's API server
+    if fault.rank is not Rank.DIAGNOSED_FAILURE or not is_on_nodes(entry, fault):
         return False
-    if fault.rank is not Rank.DIAGNOSED_FAILURE:
-        return bool(entry.occurrences) and entry.kind in fault.expects
-    is_second_fault = entry.cause not in ("", fault.cause) and not is_brief
-    return entry.is_fault and not is_second_fault and (is_within or bool(entry.occurrences))
+    if entry.cause:
+        return is_passing or entry.cause == fault.cause
+    return is_passing or delay <= AFTERMATH_SECONDS  # what comes much later is a second fault
 
 
 def is_effect(entry: HistoryEntry, cause: HistoryEntry) -> bool:
@@ -90,8 +109,8 @@ def is_effect(entry: HistoryEntry, cause: HistoryEntry) -> bool:
         is_api_outage = cause.rank is Rank.OUTAGE and entry.kind is Disruption.NO_SERVICE
         lead_seconds = OUTAGE_NOTICE_SECONDS if is_api_outage else SAME_EVENT_SECONDS
         periods = ((cause.start - lead_seconds, cause.end),)
-    has_begun_within = any(start <= entry.start <= end + SAME_EVENT_SECONDS for start, end in periods)
-    return has_begun_within and entry.end <= periods[-1][1] + AFTERMATH_SECONDS
+    has_started_within = any(start <= entry.start <= end + SAME_EVENT_SECONDS for start, end in periods)
+    return has_started_within and entry.end <= periods[-1][1] + AFTERMATH_SECONDS
 
 
 def _is_reconnection(entry: HistoryEntry, cause: HistoryEntry) -> bool:

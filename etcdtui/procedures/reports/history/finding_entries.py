@@ -82,7 +82,7 @@ _Period = tuple[Sequence[FindingEvent], float, Outcome]  # the changes, the end,
 def list_finding_entries(changes: Iterable[FindingEvent], started: float) -> Iterator[HistoryEntry]:
     """``started`` is when etcdtui began to watch."""
     for period, end, outcome in _list_periods(changes):
-        for stage in _list_stages(period, end):
+        for stage in _list_stages(period, end if outcome is Outcome.ENDED else math.inf):
             finding, is_early = stage.finding, stage.at - started < STARTUP_SECONDS
             if _was_only_unread(stage, end, started) or (is_early and finding.code in _UNREAD_CODES):
                 continue
@@ -128,12 +128,12 @@ def _is_fault(finding: Finding) -> bool:
     return finding.severity in URGENT_SEVERITIES and finding.code not in _STANDING_CODES
 
 
-def _list_stages(changes: Iterable[FindingEvent], end: float) -> list[FindingEvent]:
+def _list_stages(changes: Iterable[FindingEvent], solved_at: float) -> list[FindingEvent]:
     stages: list[FindingEvent] = []
     for change in changes:
         # A member that is coming back looks cut off or slow for a moment.
         is_diagnosed = any(_classify(stage.finding) not in _SYMPTOMS for stage in stages)
-        if not (is_diagnosed and end - change.at <= RECOVERY_SECONDS):
+        if not (is_diagnosed and solved_at - change.at <= RECOVERY_SECONDS):
             _add_stage(stages, change)
     return stages
 

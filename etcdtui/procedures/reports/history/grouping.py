@@ -23,6 +23,7 @@ from etcdtui.procedures.reports.history.causation import (
 )
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank, sort_entries
 from etcdtui.procedures.reports.history.repeats import merge_common_failures, merge_repeats
+from etcdtui.text import join_with_and
 
 MAX_BACKOFF_SECONDS = 360.0  # between two crashes, which the kubelet spaces by up to 5 minutes
 
@@ -35,7 +36,7 @@ def group_entries(entries: tuple[HistoryEntry, ...]) -> tuple[HistoryEntry, ...]
     groups: list[list[HistoryEntry]] = []
     group_by_cause: dict[HistoryEntry, list[HistoryEntry]] = {}
     for entry in sorted(dated, key=lambda entry: (entry.rank, -entry.start)):
-        holder = find_holder(entry, list(group_by_cause))
+        holder = find_holder(entry, group_by_cause)
         if holder is None:
             groups.append([])
         group = groups[-1] if holder is None else group_by_cause[holder]
@@ -55,11 +56,12 @@ def _explain_outage(outage: HistoryEntry, entries: Sequence[HistoryEntry]) -> Hi
         entry
         for entry in entries
         if is_brief
-        and (entry.kind is Disruption.START or abs(entry.start - outage.start) <= SAME_EVENT_SECONDS)
+        and abs(entry.start - outage.start) <= SAME_EVENT_SECONDS
         and abs(entry.end - outage.end) <= SAME_EVENT_SECONDS
     ]
     away = [entry for entry in simultaneous if entry.kind is Disruption.MEMBER_AWAY and was_brief(entry)]
-    if any(entry.kind in (Disruption.STOP, Disruption.START, Disruption.RESTART) for entry in simultaneous):
+    has_restart = any(entry.kind in (Disruption.STOP, Disruption.RESTART) for entry in simultaneous)
+    if has_restart or _has_started_in_new_pod(away, entries):
         outage = replace(outage, text="Quorum lost while a member restarted", key="outage by restart")
         return _hold_absences(replace(outage, kind=Disruption.RESTART_OUTAGE), away)
     if away:  # too briefly for a diagnosis
@@ -82,6 +84,16 @@ def _explain_outage(outage: HistoryEntry, entries: Sequence[HistoryEntry]) -> Hi
     return outage
 
 
+def _has_started_in_new_pod(away: Sequence[HistoryEntry], entries: Iterable[HistoryEntry]) -> bool:
+    """A rollout deletes the log with the stop, and a single member has no peer that could date it."""
+    return len(away) == 1 and any(
+        entry.kind is Disruption.START
+        and abs(entry.end - away[0].end) <= SAME_EVENT_SECONDS
+        and is_on_nodes(entry, away[0])
+        for entry in entries
+    )
+
+
 def _hold_absences(outage: HistoryEntry, entries: Iterable[HistoryEntry]) -> HistoryEntry:
     """Let the outage hold the undiagnosed absences of these entries' members."""
     nodes = tuple(node for entry in entries for node in entry.nodes)
@@ -94,24 +106,30 @@ def _backdate_fault(fault: HistoryEntry, entries: Iterable[HistoryEntry]) -> His
     """The logs may have the start of a fault that was there before etcdtui."""
     if fault.is_start_known or not fault.is_fault:
         return fault
-    starts = [
-        entry.start for entry in entries if entry.outcome is Outcome.RECORDED and _leads_to(entry, fault)
-    ]
+    records = (entry for entry in entries if entry.outcome is Outcome.RECORDED and _tells_of(entry, fault))
     # The logs may begin later than the fault too, so its duration stays a lower bound.
-    return replace(fault, start=min(starts, default=fault.start))
+    return replace(
+        fault, start=min((_trace_back(record, fault.start) for record in records), default=fault.start)
+    )
 
 
-def _leads_to(record: HistoryEntry, fault: HistoryEntry) -> bool:
+def _tells_of(record: HistoryEntry, fault: HistoryEntry) -> bool:
     if record.kind is Disruption.CRASH:
-        is_related, max_pause = fault.rank is Rank.DIAGNOSED_FAILURE, MAX_BACKOFF_SECONDS
+        is_related = fault.rank is Rank.DIAGNOSED_FAILURE
     else:
-        is_related = record.kind in fault.expects and record.kind not in (
-            Disruption.RESTART_LOOP,
-            Disruption.WAITS,
-        )
-        max_pause = MAX_PEER_SILENCE_SECONDS
-    is_own = record.kind is Disruption.NO_SERVICE or (record.is_fault and is_on_nodes(record, fault))
-    return is_related and is_own and record.start <= fault.start <= record.end + max_pause
+        is_related = record.kind in fault.expects - {Disruption.RESTART_LOOP, Disruption.WAITS}
+    return is_related and (
+        record.kind is Disruption.NO_SERVICE or (record.is_fault and is_on_nodes(record, fault))
+    )
+
+
+def _trace_back(record: HistoryEntry, at: float) -> float:
+    """Return since when the record continues without a pause up to the time ``at``."""
+    max_pause = MAX_BACKOFF_SECONDS if record.kind is Disruption.CRASH else MAX_PEER_SILENCE_SECONDS
+    for start, end in reversed(record.occurrences or ((record.start, record.end),)):
+        if start <= at <= end + max_pause:
+            at = start
+    return at
 
 
 def _explain_boot(boot: HistoryEntry, entries: Sequence[HistoryEntry]) -> HistoryEntry:
@@ -136,19 +154,25 @@ def _explain_boot(boot: HistoryEntry, entries: Sequence[HistoryEntry]) -> Histor
             severity=next(level for level in Severity if any(entry.severity is level for entry in absences)),
             outcome=Outcome.ENDED,
         )
-    starts_after_kill = [
-        started_at
+    start_by_killed_node = {
+        entry.nodes[0]: started_at
         for entry in entries
         if entry.kind is Disruption.KILL and is_on_nodes(entry, boot)
         for last_seen_at, started_at in entry.occurrences
         if last_seen_at <= boot.end and boot.start - SAME_EVENT_SECONDS <= started_at
-    ]
-    if starts_after_kill:
-        subject = boot.nodes[0] if len(boot.nodes) == 1 else f"All {len(boot.nodes)} hosts"
-        together = " together" if len(boot.nodes) > 1 else ""
-        text = f"{subject} rebooted{together} without shutting down"
-        boot = replace(boot, text=text, severity=Severity.CRITICAL if together else Severity.WARNING)
+    }
+    if start_by_killed_node:
+        boot = _mark_unclean(boot, sorted(start_by_killed_node))
     # Nothing says that the member has come back, so the boot explains no absence.
-    end = max([boot.end + MAX_UNLOGGED_RESTART_SECONDS, *starts_after_kill])
+    end = max([boot.end + MAX_UNLOGGED_RESTART_SECONDS, *start_by_killed_node.values()])
     periods = ((boot.start - SAME_EVENT_SECONDS, end),)
     return replace(boot, expects=boot.expects.difference(ABSENCES), active_periods=periods)
+
+
+def _mark_unclean(boot: HistoryEntry, killed_nodes: Sequence[str]) -> HistoryEntry:
+    if len(boot.nodes) == 1:
+        text = f"{boot.nodes[0]} rebooted, and its etcd logged no shutdown"
+        return replace(boot, text=text, severity=Severity.WARNING)
+    place = "" if len(killed_nodes) == len(boot.nodes) else f" on {join_with_and(killed_nodes)}"
+    text = f"All {len(boot.nodes)} hosts rebooted together, and etcd{place} logged no shutdown"
+    return replace(boot, text=text, severity=Severity.CRITICAL)

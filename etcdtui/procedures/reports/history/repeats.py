@@ -83,10 +83,13 @@ def merge_common_failures(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEn
             if not names:
                 yield from group
                 continue
+            ends = sorted(entry.end for entry in group)
+            is_exact = first.is_start_known and ends[-1] <= ends[0] + SAME_FAULT_SECONDS
             yield replace(
                 first,
                 start=group[0].start,
-                end=max(entry.end for entry in group),
+                end=ends[0],
+                is_start_known=is_exact,  # otherwise it has lasted "at least" that long
                 text=f"{first.text}. Also on {join_with_and(names)}",
                 nodes=(*first.nodes, *names),
                 details=_list_parts(group),

@@ -116,7 +116,7 @@ def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
 
 
 def _mark_partly_done(entry: HistoryEntry, title: str, remaining_work: str) -> HistoryEntry:
-    note = HistoryEntry(entry.end, entry.end, f"At its end: {remaining_work}", None)
+    note = HistoryEntry(entry.end, entry.end, f"Remaining: {remaining_work}", None)
     text = f"{title}: partly done"
     return replace(entry, text=text, severity=Severity.ADVICE, outcome=Outcome.ENDED, details=(note,))
 

@@ -203,6 +203,7 @@ def test_run_holds_no_crash():
     [
         (Disruption.KILL, "m3", (200, 800), 1),
         pytest.param(Disruption.KILL, "m3", (200, 1500), 2, id="one kill afterwards"),
+        pytest.param(Disruption.KILL, "m3", range(110, 400, 30), 2, id="kills without end"),
         pytest.param(Disruption.KILL, "m1", (200,), 2, id="kill on another node"),
         (Disruption.RESTART_LOOP, "m1", (20, 200, 300, 800), 1),
         pytest.param(Disruption.RESTART_LOOP, "m1", range(110, 400, 30), 2, id="more than a run causes"),
@@ -246,7 +247,7 @@ def test_members_share_a_line_only_if_they_fail_together_for_one_known_reason(ca
 
 @pytest.mark.parametrize(
     ("last_seen_at", "lines"),
-    [(100, ["m3 rebooted without shutting down"]), (600, ["m3 booted", "m3 kill"])],
+    [(100, ["m3 rebooted, and its etcd logged no shutdown"]), (600, ["m3 booted", "m3 kill"])],
 )
 def test_boot_is_unclean_only_if_it_has_ended_the_killed_run(last_seen_at, lines):
     kill = make_logged(Disruption.KILL, "m3", 700, last_seen_at=last_seen_at)
@@ -256,3 +257,39 @@ def test_boot_is_unclean_only_if_it_has_ended_the_killed_run(last_seen_at, lines
 def test_lack_of_a_backup_is_no_event():
     missing = Finding(FindingCode.BACKUP_MISSING, "backup", Severity.WARNING, "No backup found.")
     assert list_lines(report(missing, 100, 200)) == []
+
+
+@pytest.mark.parametrize("kind", [Disruption.CRASH, Disruption.KILL, Disruption.SLOWNESS])
+def test_short_failure_does_not_hold_what_the_log_has_for_much_longer(kind):
+    logged = make_logged(kind, "m3", *range(210, 1900, 100))
+    assert len(list_lines(report(make_failure(Cause.CUT_OFF), 200, 260), logged)) == 2
+
+
+def test_ongoing_failure_does_not_hold_a_fault_of_its_node_that_begins_much_later():
+    not_ready = Finding(FindingCode.NODE_NOT_READY, "node", Severity.WARNING, "Not Ready.", subject="m3")
+    assert len(list_lines(report(make_failure(Cause.CUT_OFF), 100) + report(not_ready, 1500))) == 2
+
+
+def test_failure_is_dated_back_only_through_crashes_that_follow_each_other():
+    crashes = make_logged(Disruption.CRASH, "m3", -3000, -590, -290, -10)
+    entries = group_entries((crashes, *list_finding_entries(report(make_failure(Cause.DATA_DAMAGED), 5), 0)))
+    assert [entry.start for entry in entries] == [-590, -3000]
+
+
+@pytest.mark.parametrize(
+    ("causes", "line_count"), [((None,), 1), ((Cause.OUT_OF_MEMORY,), 3), ((None, None), 2)]
+)
+def test_run_holds_an_outage_before_a_start_only_if_one_member_was_away_for_no_known_reason(
+    causes, line_count
+):
+    changes = report(QUORUM_LOST, 200, 260)
+    for node, cause in zip(("m1", "m2"), causes, strict=False):
+        changes += report(make_failure(cause, node), 200, 260)
+    start = HistoryEntry(255, 258, "m1 started", kind=Disruption.START, nodes=("m1",))
+    assert len(list_lines(changes, RUN, start)) == line_count
+
+
+def test_members_that_recover_at_different_times_share_only_the_shorter_duration():
+    changes = report(make_failure(Cause.OUT_OF_MEMORY, "m1"), 100, 130)
+    changes += report(make_failure(Cause.OUT_OF_MEMORY), 100, 1900)
+    assert list_lines(changes) == ["m1: out-of-memory. Also on m3 (lasted at least 30 s)"]
