@@ -308,6 +308,8 @@ def _follow_advice(world):
     step = next(iter(steps), None)
     is_about_members = step is not None and step.kind in (*_REQUESTS, NextStepKind.WAIT, NextStepKind.MANUAL)
     is_about_members = is_about_members and not _is_about_backups(step)
+    if step and "retire its member instead" in step.instruction and _retire_surplus_member(world):
+        return True
     if take_step(world, step) or (not is_about_members and _retire_surplus_member(world)):
         return True
     if not is_about_members and _plan_abandoned_replacement_again(world):

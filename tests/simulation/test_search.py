@@ -207,6 +207,8 @@ FOUND_WITH_USERS = {
     "fault-kubelet:3:0:planning:running:0,host-off:2:875:decision:running:0",
 }
 SLOW_FOUND_BUGS = {
+    "fourth voter without a node": "replace-half-agent,4.22,3,ssh,abandon,9950009,faults=lasting,"
+    "leaves=killed,at=492,hours=72,returns=colleague",
     "colleague after a declined undo": "undo-half-done,4.19,3,ssh,resume,9941980,leaves=declines,at=76,"
     "returns=colleague,learner,chooses-host",
     "restored data that no client has seen": "restore-outage,4.16,3,ssh,abandon,9930198,faults=lasting,"

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from etcdtui import text
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import HOST_IDENTITY
+from etcdtui.model.cluster.control_plane_size import decide_size
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.operators.node_faults import explain_unready_node, quote_unready_node
@@ -93,6 +94,19 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
 
 
+def _advise_on_missing_nodes(view: ClusterView, names: Sequence[str], node_count: int) -> str:
+    restart = "Unless a member is being replaced, restart the kubelet of each host that has no node."
+    if len(names) > 1 or node_count < decide_size(view).minimum:
+        return restart
+    name = text.sanitize(names[0])
+    command = view.hints.format_cli_command("replace", name, "--dry-run", "--retire")
+    return Advice(
+        restart,
+        f"If another node has taken the place of {name}, retire its member instead:",
+        view.hints.choose_wording(f":retire {name}", command),
+    )
+
+
 def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report nodes that are not Ready, are going down or are missing, and pods that are waiting."""
     nodes = get_seen(view.platform.nodes, ())
@@ -104,9 +118,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             "The member list does not match the control plane nodes.",
             make_rows("Without node", text.join_with_and(without_node)),
-            make_manual_step(
-                "Unless a member is being replaced, restart the kubelet of each host that has no node."
-            ),
+            make_manual_step(_advise_on_missing_nodes(view, without_node, len(nodes))),
             effect_of=tuple(make_failed_member_key(members[name]) for name in without_node),
         )
     for node in nodes:
