@@ -46,7 +46,7 @@ def build_cluster_history(
     """Return one entry for each thing that happened, newest first."""
     since = min((view.started or view.now) - RECENT_SECONDS, (logs and logs.start) or view.now)
     recorded = [entry for entry in _list_platform_entries(view) if since <= entry.start <= view.now]
-    recorded += _list_logged_entries(view, _drop_first_starts(logs) if logs else ())
+    recorded += _list_logged_entries(view, _drop_first_starts(logs, runs) if logs else ())
     # Saved files do not say when a finding appeared.
     watched = () if view.origin else list_finding_entries(changes, view.started)
     work = [entry for entry in recorded if not entry.is_fault]
@@ -70,10 +70,11 @@ def convert_logged_event(event: LoggedEvent) -> HistoryEntry:
     return entry
 
 
-def _drop_first_starts(logs: LogReview) -> list[LoggedEvent]:
+def _drop_first_starts(logs: LogReview, runs: Sequence[HistoryEntry]) -> list[LoggedEvent]:
     """Starts with which several logs begin only show how far back they go. One alone may be a rollout's."""
     last_at = logs.start + MAX_JOIN_SECONDS
     first = [event for event in logs.events if event.kind is Disruption.START and event.start <= last_at]
+    first = [event for event in first if not any(run.start <= event.start <= run.end for run in runs)]
     is_common = len(first) > 1 or len(logs.members) == 1
     return [event for event in logs.events if not (is_common and event in first)]
 
