@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [scenarios, advice, searches, lab-restore, lab-repair, lab-releases, lab-other, rig-api]
+        part: [scenarios, advice, searches, lab-restore, lab-repair, lab-releases, lab-archive, lab-other, rig-api]
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates bzip2
       - uses: actions/checkout@v4

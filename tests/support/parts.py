@@ -46,6 +46,7 @@ PARTS = (
     Part("lab-restore", _in_live("restore", "power_cut", "own_names", "drills")),
     Part("lab-repair", _in_live("repair", "replace", "maintenance", "topologies", "manual")),
     Part("lab-releases", _in_live("released")),
+    Part("lab-archive", _in_live("archive")),
     Part("lab-other", ("live/",)),
     Part("rig-restore", ("rig/test_whole_restore.py",)),
     Part("rig-worst-day", ("rig/test_worst_day.py",)),
