@@ -20,7 +20,7 @@ _HEADING_PATTERN = re.compile(r"^```.*?^```|^(#+) ([^\n]+)", re.MULTILINE | re.D
 
 JOB_TOPICS = ("diagnosis", "replace", "backup", "maintenance", "quorum-lost", "restore", "recover")
 TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
-    "Getting started": ("start", "install", "upgrading", "doctor", "drills"),
+    "Getting started": ("start", "install", "upgrading", "doctor", "drills", "trial"),
     "Jobs": JOB_TOPICS,
     "Reference: faults": ("alerts", "slowness", "api-down", "certificates", "cluster-faults", "bare-metal"),
     "Reference: evidence": ("dashboard", "health", "logs", "must-gather", "gather"),
