@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -27,16 +28,18 @@ _ENUM_BY_FIELD = {"code": FindingCode, "severity": Severity, "cause": Cause, "al
 
 
 def store_history_sources(drill, state):
-    """The profile is left out, because it names the processes of this machine."""
-    view = replace(state.view, history=MetricHistory(events=state.view.history.events), profile=None)
+    """Probes and the profile are left out, because they name the addresses and processes of this machine."""
+    history = MetricHistory(events=state.view.history.events)
+    view = replace(state.view, history=history, profile=None, probes={})
     sources = {
         "view": json.loads(encode_view(view)),
         "changes": [_encode_change(change) for change in state.finding_events],
         "logs": replace(state.past, warnings=(), faults=()),
         "runs": state.runs,
     }
+    content = re.sub(rb"/[\w/]*/etcdtui-[0-9a-f]{8}", b"/srv/lab", msgspec.json.encode(sources))
     DIRECTORY.mkdir(exist_ok=True)
-    (DIRECTORY / f"{drill}.json.gz").write_bytes(gzip.compress(msgspec.json.encode(sources), mtime=0))
+    (DIRECTORY / f"{drill}.json.gz").write_bytes(gzip.compress(content, mtime=0))
 
 
 def load_history_sources(drill):

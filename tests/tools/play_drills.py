@@ -24,6 +24,7 @@ from etcdtui.lab.demo import Lab
 from etcdtui.lab.paths import DEMO_STORE_NAME
 from etcdtui.lab.timing import DEMO_PACE
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.finding import URGENT_SEVERITIES
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import UserChoice
@@ -86,6 +87,10 @@ class DrillUser:
     def list_causes(self):
         return {finding.cause for finding in self.app.state.findings if finding.cause}
 
+    def has_settled(self):
+        findings = (finding for finding in self.app.state.findings if not finding.code.startswith("backup"))
+        return not any(finding.cause or finding.severity in URGENT_SEVERITIES for finding in findings)
+
     async def play(self):
         causes = {cause for causes in self.session.drill.causes.values() for cause in causes}
         await self.wait_for(lambda: self.app.state and self.app.state.past, DIAGNOSIS_TIMEOUT)
@@ -109,7 +114,7 @@ class DrillUser:
             else:
                 await asyncio.to_thread(self.session.run_manual_action, step)
         await asyncio.sleep(MIN_READ_INTERVAL)
-        await self.wait_for(lambda: not self.list_causes(), SETTLE_TIMEOUT)
+        await self.wait_for(self.has_settled, SETTLE_TIMEOUT)
         self.save_screen("the end")
         started = time.time()
         await self.press("6")

@@ -77,6 +77,9 @@ def _is_evidence(entry: HistoryEntry, fault: HistoryEntry) -> bool:
     delay = entry.start - fault.start
     if entry.kind in _LEADER_CHANGE_KINDS and fault.kind is not Disruption.SLOWNESS:
         return entry.outcome is Outcome.RECORDED and -FAILURE_NOTICE_SECONDS <= delay <= SAME_EVENT_SECONDS
+    if fault.rank is Rank.CRASH and entry.kind is Disruption.MEMBER_AWAY and not entry.finding_keys:
+        # The peers know how long it was away, whereas a host keeps only the logs of its last crashes.
+        return is_on_nodes(entry, fault) and entry.start <= fault.end <= entry.end
     if delay < -SAME_EVENT_SECONDS or entry.end > fault.end + AFTERMATH_SECONDS:
         return False
     if any(key in entry.effect_of for key in fault.finding_keys):
