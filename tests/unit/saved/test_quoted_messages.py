@@ -178,13 +178,15 @@ def test_quote_that_begins_inside_a_command_has_no_password(assess, option):
 
 def test_event_is_explained_although_another_of_its_conditions_has_ended(assess):
     event = 'Degraded changed from False to True ("NodeInstallerDegraded: 1 nodes are failing"),Progressing'
-    assert "installer" in list_quotes(assess(f'{event} changed from True to False ("done")'))[0].summary
+    assert "revision" in list_quotes(assess(f'{event} changed from True to False ("done")'))[0].summary
 
 
 def test_log_of_another_program_without_a_known_message_gets_no_reassurance(assess):
     assessment = assess("E0506 09:00:00.100000       1 a.go:1] dial tcp 192.0.2.1:6443: connection refused")
     assert assessment.headline[0] == "UNKNOWN" and not list_quotes(assessment)
-    assert "No warnings" not in "".join(format_status(assessment, log_review=assessment.view.log_review))
+    assert "level of a warning" not in "".join(
+        format_status(assessment, log_review=assessment.view.log_review)
+    )
 
 
 def test_repeated_message_is_explained_once_and_further_kinds_are_named(assess):

@@ -205,7 +205,7 @@ def test_every_condition_of_upstream_has_a_meaning_and_a_step():
     [
         (
             "GuardControllerDegraded: a\nNodeInstallerDegraded: b",
-            "installer",
+            "a new revision has failed",
             "-n openshift-kube-scheduler -l",
         ),
         ("NewControllerDegraded: a", "is degraded.", "deploy/openshift-kube-scheduler-operator"),
