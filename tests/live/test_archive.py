@@ -131,7 +131,9 @@ def test_every_module_of_etcdtui_and_its_extras_can_be_imported(bastion):
 
 def test_python_settings_of_the_user_are_ignored(bastion):
     bastion.write_file("own/argparse.py", "raise SystemExit(99)")
-    result = bastion.run("/bin/sh", "-c", "cd /own && etcdtui --version", PYTHONPATH="/own", PYTHONHOME="/own")
+    result = bastion.run(
+        "/bin/sh", "-c", "cd /own && etcdtui --version", PYTHONPATH="/own", PYTHONHOME="/own"
+    )
     assert (result.returncode, result.stdout) == (0, f"etcdtui {__version__}\n"), result.stderr
 
 
