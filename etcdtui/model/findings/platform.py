@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from etcdtui import text
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import make_manual_step
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import HOST_IDENTITY
 from etcdtui.model.cluster.control_plane_size import decide_size
@@ -100,10 +101,11 @@ def _advise_on_missing_nodes(view: ClusterView, names: Sequence[str], node_count
         return restart
     name = text.sanitize(names[0])
     command = view.hints.format_cli_command("replace", name, "--dry-run", "--retire")
+    key = view.hints.format_write_key(WriteKey.RETIRE, view.read_only)
     return Advice(
         restart,
         f"If another node has taken the place of {name}, retire its member instead:",
-        view.hints.choose_wording(f":retire {name}", command),
+        view.hints.choose_wording(key, command),
     )
 
 
