@@ -389,7 +389,10 @@ def test_restart_of_a_hung_restore_pod_is_refused_and_its_data_can_be_restored(s
         etcdtui.plan(RepairRequest(member.id))
     assert refusal.value.next_step.fallback.kind is NextStepKind.RESTORE
     etcdtui.operations.abandon(etcdtui.operations.list_interrupted_runs()[0], "It hangs.")
-    etcdtui.complete(etcdtui.plan_quorum_restore())
+    with pytest.raises(NotAllowed) as refusal:  # the data from before the restore is newer
+        etcdtui.plan_quorum_restore()
+    assert refusal.value.code is Refusal.NO_HOST and member.name in refusal.value.hint
+    etcdtui.complete(etcdtui.plan_quorum_restore(host=member.name))
 
 
 @ci

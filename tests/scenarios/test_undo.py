@@ -275,7 +275,8 @@ def test_undo_planned_while_the_host_is_unreachable_stops_nothing_beside_the_run
     host.ssh_fault = "refused"
     plan = plan_undo(etcdtui, etcdtui.prepared.plan)
     host.ssh_fault = ""
-    assert etcdtui.run(plan).code is Refusal.LOCKED  # the restore keeps its lock while its script runs
+    assert etcdtui.run(plan).code is Refusal.CLUSTER_RUNS  # the host that it takes to be off answers again
+    assert set(cluster.lock_holders.values()) == {etcdtui.prepared.plan.id}
     assert list_host_changes(cluster) == changes
 
 

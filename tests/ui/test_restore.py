@@ -305,6 +305,18 @@ async def test_another_survivor_can_be_chosen_and_its_loss_is_shown() -> None:
         await driver.wait_for_text("Restore the quorum of prod on masternode2")
 
 
+async def test_only_survivor_can_be_chosen_by_name() -> None:
+    survivor, *others = make_survivors(900, 900, 900, running=frozenset({1}))
+    wiped = (replace(other, position=None, has_no_data=True) for other in others)
+    survey_result = make_restore_survey(surviving=(survivor, *wiped))
+    async with drive_restore(survey_result=survey_result) as driver:
+        await open_advice(driver)
+        assert "Other member" not in driver.text
+        await driver.press("o", "1")
+        await driver.wait_for_text("Restore the quorum of prod on")
+        assert driver.procedures.requests[-1].host == "masternode1"
+
+
 async def test_enter_lists_the_backups_if_one_is_newer_and_q_still_continues_from_the_survivor() -> None:
     async with drive_restore(survey_result=make_restore_survey(make_backup_copy(revision=990))) as driver:
         await open_advice(driver)

@@ -116,8 +116,11 @@ def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
             f"on {survivor.host}.",
             Advice(
                 f"To return to that data, undo the restore ({format_key(WriteKey.UNDO_RESTORE)}). "
-                f"To continue with the data on {survivor.host}, run:",
-                format_cli_command("restore --quorum --host", survivor.host),
+                f"To continue with the data on {survivor.host},",
+                choose_wording(
+                    f"press {WriteKey.RESTORE.key}, then o, and choose it.",
+                    Advice("run:", format_cli_command("restore --quorum --host", survivor.host)),
+                ),
             ),
             code=Refusal.NO_HOST,
         )

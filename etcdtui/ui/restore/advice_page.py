@@ -110,6 +110,10 @@ class RestoreAdviceScreen(RestorePage):
         bindings = super().active_bindings
         if self._prefers_survivor and (alias := bindings.get("Q")):  # Enter does the same
             bindings["Q"] = alias._replace(binding=replace(alias.binding, show=False))
+        if len(self._list_survivor_offers()) == 1 and (
+            choice := bindings.get("o")
+        ):  # only a refusal needs it
+            bindings["o"] = choice._replace(binding=replace(choice.binding, show=False))
         advice = self.survey_result.offer.advice if self.survey_result is not None else None
         if advice is None or advice.recommends_restore:
             return bindings
@@ -136,7 +140,7 @@ class RestoreAdviceScreen(RestorePage):
             case "deleted":
                 return self._find_alternative(AlternativeKind.RECOVER) is not None
             case "other_survivor":
-                return len(self._list_survivor_offers()) > 1
+                return bool(self._list_survivor_offers())
             case "quorum":
                 return self._find_alternative(AlternativeKind.QUORUM) is not None
         return True
