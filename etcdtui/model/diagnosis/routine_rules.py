@@ -26,6 +26,8 @@ from etcdtui.text import format_duration
 
 SHUTDOWN_SECONDS = 60.0  # etcd closes its ports first, and the kubelet kills it 30 s later
 BOOT_SECONDS = 300.0  # until a host has started its container runtime and its kubelet
+# The kubelet waits 34 s for a hanging API before each container of a new pod, so etcd starts after 200 s.
+NEW_POD_WITHOUT_API_SECONDS = 270.0
 _TIME_PRECISION_SECONDS = 1.0  # a start this close to a new manifest may still be that of the old pod
 _REBOOT_EXIT_CODE = 255  # what the runtime reports for a container that was running before the boot
 
@@ -70,13 +72,16 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
     age = evidence.probe.started_at + (evidence.clock_offset or 0.0) - exited.finished
     is_latest = exited is evidence.container
     manifest_age = math.inf if host.manifest_age is None else host.manifest_age
+    new_pod_seconds = (
+        2 * SHUTDOWN_SECONDS if evidence.health.quorum.has_majority else NEW_POD_WITHOUT_API_SECONDS
+    )
     # Only without data does the start script give up on a listed member.
     lacked_data = exited.startup is StartupPhase.FETCHING_MEMBERS and exited.exit_code == 1
     if lacked_data and host.is_manifest_edited is False and age < Cause.STARTING.info.wait_seconds:
         reason = EvidenceRow("Data", "back since its last start")
     elif is_latest and host.uptime is not None and host.uptime < min(age, BOOT_SECONDS):
         reason = EvidenceRow("Host", f"booted {format_duration(host.uptime)} ago")
-    elif is_latest and exited.was_killed and manifest_age < 2 * SHUTDOWN_SECONDS:
+    elif is_latest and exited.was_killed and manifest_age < new_pod_seconds:
         if _has_failed_within(evidence, manifest_age):
             return None
         reason = EvidenceRow("Manifest", f"replaced {format_duration(manifest_age)} ago")

@@ -40,6 +40,7 @@ class Intervals:
     max_precheck_age: float = 3.0  # older checks are repeated before a change
     max_check_seconds: float = 120.0  # conditions that took longer to check count as unknown
     outage_timeout: float = 90.0  # for missing data or a brief fault to pass, before the user is asked
+    restart_outage_timeout: float = 300.0  # the same in a rollout, where a restart may cost the quorum
     rollout_timeout: float = 600.0  # for a temporary refusal to clear, before the user is asked
     job_watch_interval: float = 5.0  # between two status reports of a job
     cancel_timeout: float = 20.0  # for a cancelled command to exit

@@ -13,6 +13,7 @@ from functools import partial
 from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.checks import READING_CLUSTER_MESSAGE, Checker
 from etcdtui.procedures.engine.condition_watch import ConditionWatch
@@ -174,6 +175,8 @@ class StepGuard:
         """Return for how many seconds the checks are repeated before the user is asked."""
         if refusal.result.facts.get(TEMPORARY_REFUSAL_FACT):
             return self._session.intervals.rollout_timeout
+        if is_outage(refusal.result) and _may_be_restarting(self._checker.context.view()):
+            return self._session.intervals.restart_outage_timeout
         if is_outage(refusal.result) or (refusal.condition and refusal.condition.may_recover):
             return self._session.intervals.outage_timeout
         return 0.0
@@ -189,6 +192,11 @@ class StepGuard:
     def _record(self, step: Step, verdicts: Sequence[_Verdict]) -> None:
         for verdict in verdicts:
             self._checker.record_result(step, verdict.label, verdict.result)
+
+
+def _may_be_restarting(view: ClusterView) -> bool:
+    """Return whether the API has failed while the operator was installing a revision."""
+    return view.api_gap is not None and bool(view.last_platform.seen_etcd_operator.installing_node)
 
 
 def _find_refused(verdicts: Sequence[_Verdict]) -> _Verdict | None:

@@ -54,6 +54,7 @@ FAST_INTERVALS = Intervals(
     lock_release_timeout=0.2,
     rollout_timeout=0.0,
     outage_timeout=0.0,
+    restart_outage_timeout=0.0,
 )
 RUN_TIMEOUT = NO_HANG_SECONDS  # seconds after which a test fails
 

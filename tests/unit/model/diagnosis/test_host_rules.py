@@ -425,6 +425,19 @@ def test_killed_etcd_is_about_to_start_if_its_manifest_has_just_been_replaced(ag
 
 
 @pytest.mark.parametrize(
+    ("has_quorum", "age", "is_starting"), [(True, 200.0, False), (False, 200.0, True), (False, 280.0, False)]
+)
+def test_new_pod_gets_longer_to_start_while_the_quorum_is_lost(has_quorum, age, is_starting):
+    probe = make_probe(replace(make_exited(137), started=NOW - 3600), evidence={"manifest_age": age})
+    view = (
+        NODE3_DOWN
+        if has_quorum
+        else make_view_with_endpoints(make_leaderless_endpoint(1), *map(make_down_endpoint, (2, 3)))
+    )
+    assert (diagnose_member(view, 0xA3, probe).cause is Cause.STARTING) == is_starting
+
+
+@pytest.mark.parametrize(
     ("evidence", "advice", "subject"),
     [
         ({"uptime": 60.0}, RecommendedAction.WAIT, "nodeip.service"),
