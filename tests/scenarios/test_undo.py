@@ -280,6 +280,20 @@ def test_undo_planned_while_the_host_is_unreachable_stops_nothing_beside_the_run
     assert list_host_changes(cluster) == changes
 
 
+def test_undo_stops_nothing_if_the_host_of_the_running_script_returns_after_it_was_taken_to_be_off(simulate):
+    cluster, etcdtui = kill_during_script(simulate)
+    host, changes = cluster.hosts[NODE_1], list_host_changes(cluster)
+    host.ssh_fault, host.is_partitioned = "silent", True
+
+    def reconnect():
+        host.ssh_fault, host.is_partitioned = "", False
+
+    user = User().at(f"off {NODE_1}", StepState.DONE, reconnect)
+    finished = etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan), user)
+    assert finished.code is Refusal.CLUSTER_RUNS and f"{NODE_1} responds over SSH again" in finished.message
+    assert list_host_changes(cluster) == changes
+
+
 @parametrize_by_tier("job_state", ["ended", "vanished", "absent"], quick=[0])
 def test_script_that_no_longer_runs_does_not_block_the_undo(simulate, job_state):
     cluster, etcdtui = kill_during_script(simulate)

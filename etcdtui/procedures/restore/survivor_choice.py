@@ -110,10 +110,11 @@ def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
                 "Power off the hosts whose data you do not want, then plan again. Or undo that restore.",
                 code=Refusal.NO_HOST,
             )
-    if old := next((old for old in survey.moved if _is_replaced_but_newer(old, survivor)), None):
+    if old := next((old for old in survey.moved if _may_be_newer(old, survivor)), None):
+        is_dated = None not in (old.last_write_time, survivor.last_write_time)
         raise NotAllowed(
-            f"A restore or an undo has moved data aside on {old.host} that was written later than the data "
-            f"on {survivor.host}.",
+            f"A restore or an undo has moved data aside on {old.host} that "
+            f"{'was' if is_dated else 'may have been'} written later than the data on {survivor.host}.",
             Advice(
                 f"To return to that data, undo the restore ({format_key(WriteKey.UNDO_RESTORE)}). "
                 f"To continue with the data on {survivor.host},",
@@ -126,10 +127,12 @@ def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
         )
 
 
-def _is_replaced_but_newer(old: Survivor, survivor: Survivor) -> bool:
+def _may_be_newer(old: Survivor, survivor: Survivor) -> bool:
     """A restore raises the revision, so only the times of the last writes can be compared."""
-    if not old.foreign or old.last_write_time is None or survivor.last_write_time is None:
+    if not old.foreign or old.position is None or old.is_empty:
         return False
+    if old.last_write_time is None or survivor.last_write_time is None:
+        return True
     return survivor.last_write_time < old.last_write_time
 
 

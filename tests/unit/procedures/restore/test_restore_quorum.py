@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import Any, cast
 
@@ -60,6 +61,22 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
     gate = restore_plan.get_step("begin").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == "prod goes on from masternode2"
     assert not run.skippable and all(step.duration > 0 for step in restore_plan.steps)
+
+
+@pytest.mark.parametrize(
+    ("seconds_later", "refusal"),
+    [(-60, None), (60, "was written later"), (None, "may have been written later")],
+)
+def test_survivor_must_be_named_unless_it_is_known_to_be_newer_than_replaced_data(seconds_later, refusal):
+    survey = make_quorum_survey(900, 950, 900)
+    survivor = survey.survivors[1]
+    written_at = seconds_later and survivor.last_write_time + seconds_later
+    survey = replace(
+        survey, moved=(replace(survivor, is_moved=True, foreign=True, last_write_time=written_at),)
+    )
+    with pytest.raises(NotAllowed, match=refusal) if refusal else nullcontext():
+        make_quorum_decision(survey)
+    assert make_quorum_decision(survey, "masternode2").recovery.host == "masternode2"
 
 
 def test_discarding_newer_data_of_another_member_requires_a_typed_phrase() -> None:
