@@ -299,8 +299,9 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
         events = " ".join(driver.app.dashboard.events_pane.text.split())
         assert re.search(r"masternode3[^✗▲]*\(no longer reported", events) and "lasted" not in events
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
-        outcomes = {event.outcome for event in driver.app.dashboard.events_pane.events if event.is_fault}
-        assert outcomes == {Outcome.ENDED}, "it is now seen to be healthy"
+        faults = [event for event in driver.app.dashboard.events_pane.events if event.is_fault]
+        assert {fault.outcome for fault in faults} == {Outcome.ENDED}, "it is now seen to be healthy"
+        assert {fault.end for fault in faults} <= {fakes.NOW + 1, fakes.NOW + 9}
 
 
 @pytest.mark.tier("ci")

@@ -23,13 +23,14 @@ class FindingEvent:
     """A finding appeared or went away. ``at`` is in epoch seconds.
 
     ``is_solved`` means that its subject was seen to be healthy soon after it went away, and that it did not
-    just drop out of sight.
+    just drop out of sight. ``voter_count`` is that of the cluster when it appeared.
     """
 
     at: float
     appeared: bool
     finding: Finding
     is_solved: bool = False
+    voter_count: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +88,7 @@ class Timeline:
             is_new_cause = finding.cause not in self._recorded_causes[key]  # a guess may come and go
             self._recorded_causes[key].add(finding.cause)
             if previous is None or previous.severity is not finding.severity or is_new_cause:
-                self._add_event(FindingEvent(view.now, appeared=True, finding=finding))
+                self._add_event(FindingEvent(view.now, True, finding, voter_count=health.quorum.voters))
         self._active_findings = current
 
     def _confirm_clearances(

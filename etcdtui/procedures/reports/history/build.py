@@ -135,7 +135,10 @@ def _list_boots(view: ClusterView) -> Iterator[HistoryEntry]:
         if host.facts.value and host.facts.value.booted_at
     }
     times = sorted(boot_times.values())
-    if len(times) == len(view.hosts) > 1 and times[-1] - times[0] <= MAX_COMMON_BOOT_SECONDS:
+    has_every_host = (
+        len(times) == len(view.hosts) >= len(view.members.value.members if view.members.value else ())
+    )
+    if has_every_host and len(times) > 1 and times[-1] - times[0] <= MAX_COMMON_BOOT_SECONDS:
         yield _make_boot(times[0], times[-1], f"All {len(times)} hosts booted together", tuple(boot_times))
     else:
         yield from (_make_boot(at, at, f"{name} booted", (name,)) for name, at in boot_times.items())

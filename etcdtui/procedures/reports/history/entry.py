@@ -55,6 +55,7 @@ class HistoryEntry:
     finding_keys: tuple[str, ...] = ()  # by which other findings refer to it
     effect_of: tuple[str, ...] = ()  # the keys of the findings that would explain it
     is_start_known: bool = True
+    voter_count: int = 0  # at its start, if it was seen live
     count: int = 1
     details: tuple[HistoryEntry, ...] = ()  # its effects or repeats, newest first
 

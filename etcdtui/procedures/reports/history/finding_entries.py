@@ -86,7 +86,8 @@ def list_finding_entries(changes: Iterable[FindingEvent], started: float) -> Ite
             finding, is_early = stage.finding, stage.at - started < STARTUP_SECONDS
             if _was_only_unread(stage, end, started) or (is_early and finding.code in _UNREAD_CODES):
                 continue
-            yield replace(_make_entry(finding, stage.at, end, outcome), is_start_known=not is_early)
+            entry = _make_entry(finding, stage.at, end, outcome)
+            yield replace(entry, is_start_known=not is_early, voter_count=stage.voter_count)
 
 
 def _was_only_unread(stage: FindingEvent, end: float, started: float) -> bool:

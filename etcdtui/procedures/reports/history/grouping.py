@@ -26,6 +26,7 @@ from etcdtui.procedures.reports.history.repeats import merge_common_failures, me
 from etcdtui.text import join_with_and
 
 MAX_BACKOFF_SECONDS = 360.0  # between two crashes, which the kubelet spaces by up to 5 minutes
+MAX_VOTERS_WITHOUT_SPARE = 2
 
 
 @lru_cache(maxsize=2)  # the screen asks once a second
@@ -63,7 +64,10 @@ def _explain_outage(outage: HistoryEntry, entries: Sequence[HistoryEntry]) -> Hi
     has_restart = any(entry.kind in (Disruption.STOP, Disruption.RESTART) for entry in simultaneous)
     if has_restart or _has_started_in_new_pod(away, entries):
         outage = replace(outage, text="Quorum lost while a member restarted", key="outage by restart")
-        return _hold_absences(replace(outage, kind=Disruption.RESTART_OUTAGE), away)
+        is_unavoidable = outage.voter_count <= MAX_VOTERS_WITHOUT_SPARE
+        return _hold_absences(
+            replace(outage, kind=Disruption.RESTART_OUTAGE) if is_unavoidable else outage, away
+        )
     if away:  # too briefly for a diagnosis
         outage = replace(outage, text="Quorum lost while members were briefly down", key="outage by absence")
         return _hold_absences(outage, away)

@@ -293,3 +293,10 @@ def test_members_that_recover_at_different_times_share_only_the_shorter_duration
     changes = report(make_failure(Cause.OUT_OF_MEMORY, "m1"), 100, 130)
     changes += report(make_failure(Cause.OUT_OF_MEMORY), 100, 1900)
     assert list_lines(changes) == ["m1: out-of-memory. Also on m3 (lasted at least 30 s)"]
+
+
+@pytest.mark.parametrize(("voter_count", "line_count"), [(1, 1), (2, 1), (3, 2)])
+def test_run_holds_an_outage_by_a_restart_only_if_no_member_could_be_spared(voter_count, line_count):
+    lost, regained = report(QUORUM_LOST, 200, 210)
+    restart = HistoryEntry(200, 210, "m1 restarted", kind=Disruption.RESTART, nodes=("m1",))
+    assert len(list_lines([replace(lost, voter_count=voter_count), regained], RUN, restart)) == line_count
