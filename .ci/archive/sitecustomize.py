@@ -10,7 +10,7 @@ _load_named_authorities = ssl.SSLContext.set_default_verify_paths  # from SSL_CE
 
 def _load_authorities(context: ssl.SSLContext) -> None:
     _load_named_authorities(context)
-    for path in () if os.environ.get("SSL_CERT_FILE") else _BUNDLES:
+    for path in () if os.path.isfile(os.environ.get("SSL_CERT_FILE", "")) else _BUNDLES:
         with contextlib.suppress(OSError):  # as OpenSSL does for its own default
             context.load_verify_locations(path)
 

@@ -28,7 +28,7 @@ def make_python_environment() -> dict[str, str]:
 
 def make_module_command(name: str, *args: str) -> list[str]:
     """Return the command that runs a module of this package."""
-    return [sys.executable, "-m", name, *args]
+    return [sys.executable, *(["-I"] if sys.flags.isolated else []), "-m", name, *args]
 
 
 def signal_group(group: int, signal_number: int) -> None:
