@@ -19,6 +19,8 @@ def tag_release(repository):
 
     if run_git("status", "--porcelain"):
         return "The checkout has changes. Commit them, and run the tests again."
+    if run_git("tag", "--list", f"v{__version__}"):
+        return f"The tag v{__version__} exists. Set a new version first."
     commit = run_git("rev-parse", "HEAD")
     passes = repository / "build/passed" / commit
     if missing := [name for name in ("ci", *PART_BY_NAME) if not (passes / name).exists()]:

@@ -32,3 +32,4 @@ def test_commit_is_tagged_only_if_ci_and_every_part_have_passed_on_it(tmp_path, 
         (tmp_path / "new.py").touch()
     assert bool(tag_release(tmp_path)) is bool(fault)
     assert run_git("tag") == ("" if fault else f"v{__version__}")
+    assert tag_release(tmp_path), "a second attempt is refused too"
