@@ -173,7 +173,7 @@ def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(r
         assert "guard off" in run_etcdtui(monitor, "journal", plan.id, "--json")
 
 
-@with_release("0.1.0a")
+@with_release("0.1.0a", "0.7.0")
 def test_replacement_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     before = read_key_revisions(monitor)
     target = monitor.observe().member(FAILED_NODE).member.id

@@ -50,6 +50,22 @@ def remove_machine_details(text, home):
     return re.sub(rf'(?<=[@"]){re.escape(socket.gethostname())}\b', "bastion", text)
 
 
+def remove_host_details(view_text):
+    """A lab's hosts report the addresses and the processes of this machine."""
+
+    def clean(fields):
+        if "other_processes" in fields:
+            fields["other_processes"] = [
+                process if process["name"] == "etcd" else {**process, "name": "other", "owner": ""}
+                for process in fields["other_processes"]
+            ]
+        if (evidence := fields.get("host_evidence")) and evidence["addresses"]:
+            evidence["addresses"] = ["192.0.2.10"]
+        return fields
+
+    return json.dumps(json.loads(view_text, object_hook=clean))
+
+
 class LabRecorder:
     def __init__(self, monitor, home):
         self.monitor, self.lab, self._home = monitor, monitor.lab, home
@@ -71,7 +87,7 @@ class LabRecorder:
         conclusions[name] = poll_until(gather, lambda: f"No archive showed {cause}.")
         path.write_text(json.dumps(conclusions, indent=2, sort_keys=True) + "\n")
         text = remove_machine_details(read_archive(archive)[str(VIEW_FILE)], self._home)
-        (VIEWS / f"{name}.json.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
+        (VIEWS / f"{name}.json.gz").write_bytes(gzip.compress(remove_host_details(text).encode(), mtime=0))
 
     def run(self, *arguments, until=("", "")):
         return run_released_program(self._program, self.monitor, self._state, *arguments, until=until)
