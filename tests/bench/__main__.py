@@ -11,6 +11,7 @@ from pathlib import Path
 from etcdtui.lab.demo import Lab
 from tests.bench import (
     api_transport,
+    archive,
     dashboard_keys,
     demo,
     explorer,
@@ -69,6 +70,7 @@ PARTS = (
     "growth",
     "logs",
     "must-gather",
+    "archive",
     *outage.PARTS,
     *demo.PARTS,
 )
@@ -123,6 +125,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from logs.measure_saved_logs(directory, quick)
         if "must-gather" in parts:
             yield from must_gather.run_benchmark(directory, quick)
+        if "archive" in parts:
+            yield from archive.run_benchmark(directory, quick)
         if "api" in parts:
             yield from api_transport.run_benchmark(directory, quick)
         if "ways" in parts:
