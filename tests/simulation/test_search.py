@@ -207,6 +207,10 @@ FOUND_WITH_USERS = {
     "fault-kubelet:3:0:planning:running:0,host-off:2:875:decision:running:0",
 }
 SLOW_FOUND_BUGS = {
+    "missing API servers beside a node update": "enter-working,4.16,3,ssh,undo,9970270,login=new-token,"
+    "saved=outdated,faults=lasting,skips,slow-link,clock-drifts:3:0:planning:running:0,"
+    "fault-disk-full:3:0:planning:running:0,node-updates:2:208:question:cancelled:20,"
+    "api-request-dropped:0:245:question:running:0",
     "fourth voter without a node": "replace-half-agent,4.22,3,ssh,abandon,9950009,faults=lasting,"
     "leaves=killed,at=492,hours=72,returns=colleague",
     "colleague after a declined undo": "undo-half-done,4.19,3,ssh,resume,9941980,leaves=declines,at=76,"

@@ -26,8 +26,7 @@ def list_next_steps(
     """Return the steps that are possible now. Taking the first may make further ones possible."""
     if health.is_electing:  # its result decides what is wrong
         return tuple(f.step for f in findings if f.code is FindingCode.ELECTION and f.step)
-    if any(finding.code is FindingCode.ROLLOUT_STUCK for finding in findings):
-        findings = [finding for finding in findings if finding.code is not FindingCode.OPERATOR_PROGRESSING]
+    findings = _drop_futile_waits(findings)
     ready = [problem for problem in problems if not problem.must_wait]
     candidates = [(StepOrder.NODES, problem.step) for problem in ready]
     candidates += [(_get_order(f), step) for f in findings if (step := _complete_step(view, health, f))]
@@ -49,6 +48,18 @@ def list_next_steps(
         is_cluster_wide = has_trait(step.problem, Trait.CLUSTER_WIDE) or step.problem == FindingCode.LOCK_HELD
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return _move_api_steps_forward(list(unique_steps.values()))
+
+
+def _drop_futile_waits(findings: Sequence[Finding]) -> list[Finding]:
+    """No wait ends a stuck rollout, or brings back the missing pods for which a node's drain waits."""
+    codes = {finding.code for finding in findings}
+
+    def is_futile(finding: Finding) -> bool:
+        if finding.code is FindingCode.NODE_LEAVING and FindingCode.POD_MISSING in codes:
+            return finding.step is not None and finding.step.kind is NextStepKind.WAIT
+        return finding.code is FindingCode.OPERATOR_PROGRESSING and FindingCode.ROLLOUT_STUCK in codes
+
+    return [finding for finding in findings if not is_futile(finding)]
 
 
 def _may_unknown_run_be_active(view: ClusterView) -> bool:
