@@ -35,7 +35,9 @@ def prune_revisions(world, host):
 
 
 def keep_member_restarting(world, host):
-    """Return once it votes after its third restart."""
+    """Return once it votes after its third restart. Only a working kubelet restarts it."""
+    if not host.can_start_pods:
+        return None
     keep_restarting(world.cluster, host.name, 137)
     return partial(setattr, host, "restart_exit_code", None)
 

@@ -207,6 +207,11 @@ FOUND_WITH_USERS = {
     "fault-kubelet:3:0:planning:running:0,host-off:2:875:decision:running:0",
 }
 SLOW_FOUND_BUGS = {
+    "restarts on a host without a kubelet": "nospace,4.19,3,api,resume,9981919,backups=in-store,"
+    "saved=none,faults=lasting,fault-kubelet:2:0:planning:running:0,"
+    "member-keeps-restarting:2:defragment:before:paused:0",
+    "prune while no host answers": "prune,4.19,3,ssh,resume,9981902,login=none,saved=outdated,"
+    "faults=lasting,read-errors:2:0:planning:running:0,locks-taken-during-outage:0:862:before:running:20",
     "missing API servers beside a node update": "enter-working,4.16,3,ssh,undo,9970270,login=new-token,"
     "saved=outdated,faults=lasting,skips,slow-link,clock-drifts:3:0:planning:running:0,"
     "fault-disk-full:3:0:planning:running:0,node-updates:2:208:question:cancelled:20,"

@@ -41,7 +41,7 @@ def list_open_runs(view: ClusterView, runs: Iterable[RunRecord]) -> Iterator[Ope
             yield OpenRun("a run whose lock is unreadable", until)
         elif lock.is_restore and not (lock.is_interrupted and view.has_run_ended(lock)):
             yield OpenRun(f"the open {lock.noun} of {sanitize(lock.owner)}", until)
-    if are_locks_unread(view) and _could_locks_be_read(view):
+    if are_locks_awaited(view):
         yield OpenRun("a restore that cannot be ruled out until a host answers", math.inf)
 
 
@@ -50,7 +50,9 @@ def are_locks_unread(view: ClusterView) -> bool:
     return all(isinstance(view.observe_lock(host), Unknown) for host in view.hosts)
 
 
-def _could_locks_be_read(view: ClusterView) -> bool:
-    """Without SSH they never are, and that must not stop pruning for good."""
+def are_locks_awaited(view: ClusterView) -> bool:
+    """Without SSH they are never read, and that must not stop pruning for good."""
+    if not are_locks_unread(view):
+        return False
     gaps = list_unknown(*map(view.observe_lock, view.hosts))
     return bool(gaps) and all(gap.reason is not UnknownReason.NOT_CONFIGURED for gap in gaps)

@@ -44,7 +44,7 @@ from etcdtui.procedures.backup.needed_copies import (
     find_needed_copies,
     get_copy_key,
 )
-from etcdtui.procedures.backup.open_runs import are_locks_unread
+from etcdtui.procedures.backup.open_runs import are_locks_awaited, are_locks_unread
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.procedure import (
     Condition,
@@ -383,6 +383,13 @@ class Pruner:
         require_clocks_in_sync(view, locations)
         _require_local_listing(view)
         removable, needed = select_removable(view, locations, context.now(), context.list_runs())
+        # After a backup, pruning is a side issue, and the only host may be rebooting already.
+        if not self._optional and are_locks_awaited(view) and any(entry.run for entry in needed):
+            raise NotAllowed(
+                "No host answers, so it is unknown whether a restore needs old backups. None are removed.",
+                advise_on_connection(view),
+                code=Refusal.STALE_DATA,
+            )
         notes = [*describe_needed_backups(needed), _describe_kept_backups(view, locations, context.now())]
         if removable and are_locks_unread(view):
             notes.append("Without SSH, it was not checked whether a colleague is restoring a backup.")
