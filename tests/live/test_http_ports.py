@@ -15,6 +15,16 @@ from tests.live.labs import Lab
 pytestmark = pytest.mark.live
 
 
+def wait_until_refused(monitor, name):
+    """While etcd shuts down, its HTTP port may still answer with an error."""
+
+    def is_refused(observed):
+        problem = observed.member(name).problem
+        return observed.health.level is HealthLevel.DEGRADED and problem and problem.fault is Fault.REFUSED
+
+    monitor.wait_until(is_refused)
+
+
 def test_cluster_is_healthy_while_an_update_moves_the_http_ports(tmp_path: Path) -> None:
     with Lab(keys=50) as lab:
         lab.run_action("split-http", "masternode1")  # the first host is the query host
@@ -23,13 +33,7 @@ def test_cluster_is_healthy_while_an_update_moves_the_http_ports(tmp_path: Path)
             code, status = monitor.run_status_command()
             assert code == 0, status
             lab.run_action("stop", "masternode2")
-            observed = monitor.wait_until(
-                lambda observed: (
-                    observed.health.level is HealthLevel.DEGRADED and observed.member("masternode2").problem
-                )
-            )
-            problem = observed.member("masternode2").problem
-            assert problem and problem.fault is Fault.REFUSED
+            wait_until_refused(monitor, "masternode2")
 
 
 def test_members_behind_a_firewall_have_latencies_metrics_and_a_snapshot(tmp_path: Path) -> None:
@@ -55,9 +59,4 @@ def test_members_behind_a_firewall_have_latencies_metrics_and_a_snapshot(tmp_pat
             code, status = monitor.run_status_command()
             assert code == 0, status
             lab.run_action("stop", others[0])
-            observed = monitor.wait_until(
-                lambda observed: (
-                    observed.health.level is HealthLevel.DEGRADED and observed.member(others[0]).problem
-                )
-            )
-            assert observed.member(others[0]).problem.fault is Fault.REFUSED
+            wait_until_refused(monitor, others[0])
