@@ -15,7 +15,7 @@ from etcdtui.procedures.repair.disk_steps import find_superseded_data
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
 from etcdtui.procedures.replace.sole_backup import list_backup_risks
-from etcdtui.procedures.states import StepState, UserChoice
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -132,7 +132,9 @@ def test_pruning_needs_one_host_whose_lock_can_be_read(simulate, silent_count, k
     for host in list(cluster.hosts.values())[-silent_count:]:
         host.ssh_fault = "refused"
     timer.wait(60)
-    timer.complete(timer.plan(PruneRequest()))
+    finished = timer.run(timer.plan(PruneRequest()))
+    assert (finished.ending is Ending.DONE) is (kept_count == 1), finished.message
+    assert ("No host answers" in finished.message) is (kept_count == 2)
     assert len(list_stamps(timer, "here")) == kept_count
 
 
