@@ -15,6 +15,7 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, TransferProgress
+from etcdtui.model.advice.outage import Outage
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.platform_facts import ApiPart
@@ -522,6 +523,7 @@ class Procedure:
     steps: tuple[Step, ...]
     reasons: tuple[str, ...] = ()  # why this host and method were chosen; shown in the details
     summary: LabelledLines = ()  # the decisive facts, at most five lines above the steps
+    outage: Outage | None = None  # None if etcd and the API keep working
     conditions: tuple[Condition, ...] = field(default=(), compare=False)  # besides the lock
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
     works_on_full_disks: bool = False  # it needs no space, and no lock if no host has space for one
