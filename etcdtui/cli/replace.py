@@ -19,6 +19,7 @@ from etcdtui.cli.runs.dry_run import (
     refusal_to_json,
     steps_to_json,
 )
+from etcdtui.cli.runs.plan_text import outage_to_json
 from etcdtui.cli.session import find_node, list_members, open_cluster, print_refusal
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
@@ -140,7 +141,8 @@ def _plan_to_json(procedure: Procedure, node: ClusterNode) -> dict[str, Any]:
         "member_id": node.row.member.hex_id if node.row else None,
         "warning": procedure.warning or None,
         "done": list(_get_replacement(procedure).members[0].platform.done),
-        "summary": [f"{label}: {fact}" for label, fact in procedure.summary],
+        "summary": [f"{label}: {fact}" for label, fact in procedure.summary_with_outage],
+        "outage": outage_to_json(procedure),
         "api_identity": procedure.api_identity,
         "reasons": list(procedure.reasons),
         "steps": steps_to_json(procedure),

@@ -24,6 +24,7 @@ from etcdtui.cli.runs.dry_run import (
     refusal_to_json,
     steps_to_json,
 )
+from etcdtui.cli.runs.plan_text import outage_to_json
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
@@ -241,6 +242,7 @@ def _plan_to_json(advice: RestoreAdvice, procedure: Procedure) -> dict[str, Any]
             {"key": risk.key, "sentence": risk.sentence, "phrase": risk.phrase} for risk in decision.accept
         ],
         "lost": decision.lost,
+        "outage": outage_to_json(procedure),
         "steps": steps_to_json(procedure),
     }
     return dry_run_to_json(procedure, plan) | _advice_to_json(advice)

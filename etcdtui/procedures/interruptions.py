@@ -316,7 +316,7 @@ class Interruptions:
         if self._cluster.read_only and procedure.writes:
             raise make_read_only_error(self._cluster.view().name)
         context = RunContext(self._cluster, build_history(run.entries))
-        return replace(procedure, summary=summarize_remaining(procedure, context))
+        return summarize_remaining(procedure, context)
 
     def list_settled_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
         """List the steps that were done or skipped before the interruption.

@@ -56,7 +56,8 @@ def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
     length = ("Length", step_count)
     if has_time_estimates(procedure):
         length = ("Time", f"about {format_duration(estimate_total_seconds(procedure))} in {step_count}")
-    for label, fact in (*procedure.summary, *procedure.identity_summary, *procedure.unread_summary, length):
+    rows = (*procedure.summary_with_outage, *procedure.identity_summary, *procedure.unread_summary, length)
+    for label, fact in rows:
         yield TextLine(Advice(f"{label:<9}", fact), indent=2)
     yield TextLine()
     for number, phase in enumerate(group_into_phases(procedure.steps), 1):

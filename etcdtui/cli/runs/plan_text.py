@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 # The keys in JSON are public, so they keep the wording with which they were released.
 _JSON_SUMMARY_KEYS = {
     "Already exist": "Exist already",
+    "Outage": "Down",
     "Skip": "Not run again",
     "Unrecoverable": "Cannot return",
 }
@@ -30,7 +31,8 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
     print(apply_colours(ColouredText((sanitize(procedure.title), Tone.STRONG))))
     if procedure.warning:
         print(wrap_for_terminal(ColouredText((Advice("  ▲", sanitize(procedure.warning, 2000)), Tone.WARN))))
-    for label, value in (*procedure.summary, *procedure.identity_summary, *procedure.unread_summary):
+    rows = (*procedure.summary_with_outage, *procedure.identity_summary, *procedure.unread_summary)
+    for label, value in rows:
         print(wrap_for_terminal(ColouredText((f"  {sanitize(label)}: ", Tone.MUTED), sanitize(value, 2000))))
     for reason in procedure.reasons:
         print(wrap_for_terminal(ColouredText("  ", sanitize(reason, 2000))))
@@ -53,6 +55,18 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
         print("The commands are shortened. Add --json to see the exact ones.")
 
 
+def outage_to_json(procedure: Procedure) -> dict[str, object]:
+    from etcdtui.model.advice.outage import describe_outage
+
+    outage = procedure.outage
+    seconds = outage.seconds if outage else 0
+    return {
+        "expected": outage is not None,
+        "seconds": None if seconds is None else round(seconds),
+        "sentence": describe_outage(outage),
+    }
+
+
 def make_plan_event(procedure: Procedure) -> dict[str, object]:
     from etcdtui.cli.health.status_text import unread_sources_to_json
 
@@ -60,11 +74,13 @@ def make_plan_event(procedure: Procedure) -> dict[str, object]:
         {"step": step.key, "title": step.title, "host": step.host, "command": list(step.argv)}
         for step in procedure.steps
     ]
+    summary = procedure.summary_with_outage if procedure.outage else procedure.summary
     return {
         "event": "plan",
         "title": procedure.title,
         "warning": procedure.warning,
-        "summary": {_JSON_SUMMARY_KEYS.get(label, label): value for label, value in procedure.summary},
+        "summary": {_JSON_SUMMARY_KEYS.get(label, label): value for label, value in summary},
+        "outage": outage_to_json(procedure),
         "api_identity": procedure.api_identity,
         "reasons": list(procedure.reasons),
         "steps": steps,

@@ -15,7 +15,7 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, TransferProgress
-from etcdtui.model.advice.outage import Outage
+from etcdtui.model.advice.outage import OUTAGE_LABEL, Outage, describe_outage
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.platform_facts import ApiPart
@@ -589,6 +589,10 @@ class Procedure:
     @property
     def api_identity(self) -> str:
         return self.api_route.describe_identity() if self.api_route else ""
+
+    @property
+    def summary_with_outage(self) -> LabelledLines:
+        return (*self.summary, (OUTAGE_LABEL, describe_outage(self.outage)))
 
     @property
     def identity_summary(self) -> LabelledLines:

@@ -21,6 +21,7 @@ from etcdtui.model.advice.member_return import (
     find_down_member,
 )
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
+from etcdtui.model.advice.outage import Outage
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
@@ -121,7 +122,16 @@ def plan_maintenance(
         decision = replace(decision, host_kubeconfig=kubeconfig, oc_host=oc_host)
     procedure = build(procedure_id, view.name, decision, (*_list_reasons(verdict), *transfer_obstacles))
     warning = "" if verdict.allowed else verdict.message
-    return replace(procedure, summary=_build_summary(verdict, move, transfer_obstacles), warning=warning)
+    summary = _build_summary(verdict, move, transfer_obstacles)
+    return replace(procedure, summary=summary, warning=warning, outage=_estimate_outage(verdict, decision))
+
+
+def _estimate_outage(verdict: MaintenanceVerdict, decision: MaintenanceDecision) -> Outage | None:
+    """Such a run is refused at its first step, but its plan must not call the reboot harmless."""
+    loses_quorum = verdict.remaining_quorum is not None and not verdict.remaining_quorum.has_majority
+    if loses_quorum or any(blocker.code is Refusal.LAST_API_SERVER for blocker in verdict.blockers):
+        return Outage(None, f"for as long as {decision.name} is down")
+    return None
 
 
 def _choose_oc_host(view: ClusterView, rebooting_host: str) -> str:

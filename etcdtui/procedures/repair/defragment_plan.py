@@ -223,11 +223,8 @@ def build(
         decision,
         steps,
         reasons,
-        summary=(
-            *defragment_steps.summarise_downtime(targets),
-            *summarise_reclaimable_space(targets),
-            *summarise_risks(decision.accept),
-        ),
+        summary=(*summarise_reclaimable_space(targets), *summarise_risks(decision.accept)),
+        outage=defragment_steps.estimate_outage(targets),
         describe_changes=lambda _, history: defragment_steps.describe_progress(targets, history),
         conditions=_make_conditions(decision, steps),
         noun="defragmentation",

@@ -15,6 +15,7 @@ from etcdtui.model.advice.defragmentation import (
     get_database_size,
     order_for_defragmentation,
 )
+from etcdtui.model.advice.outage import Outage
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
@@ -35,7 +36,6 @@ from etcdtui.procedures.engine.procedure import (
     Goal,
     HostCommand,
     HostJob,
-    LabelledLines,
     Step,
     StepContext,
 )
@@ -80,15 +80,20 @@ class DefragmentTarget:
         return f"lead {self.member:x}"
 
     @property
+    def usual_seconds(self) -> float:
+        return 10.0 + 10.0 * self.used / (1 << 30)  # 10 seconds, plus 10 for each GiB in use
+
+    @property
     def database(self) -> DatabaseSize:
         return DatabaseSize(self.file, self.used)
 
 
-def summarise_downtime(targets: Sequence[DefragmentTarget]) -> LabelledLines:
-    """Return the "Down" line for a plan's summary, or nothing if the other members keep quorum."""
-    if any(target.has_spare_vote is False for target in targets):
-        return (("Down", "the API during each defragmentation, because quorum needs every member"),)
-    return ()
+def estimate_outage(targets: Sequence[DefragmentTarget]) -> Outage | None:
+    """Return None if the other members keep quorum during each member's turn."""
+    if needed := [target for target in targets if target.has_spare_vote is False]:
+        seconds = sum(target.usual_seconds for target in needed)
+        return Outage(seconds, "while defragmenting, because quorum needs every member")
+    return None
 
 
 def _has_spare_vote(health: ClusterHealth) -> bool:
@@ -217,7 +222,7 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
         # The member may still be defragmenting, and starting on a second one would lose quorum.
         skippable=False,
         phase=f"Defragment {target.name}",
-        estimate=10.0 + 10.0 * target.used / (1 << 30),  # 10 seconds, plus 10 for each GiB in use
+        estimate=target.usual_seconds,
         changes=(StepChange(f"{target.name} was defragmented", planned=f"{target.name} is defragmented"),),
     )
 

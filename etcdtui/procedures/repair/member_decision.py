@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from etcdtui.model.advice.outage import Outage
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.storage.disk_contents import PathSize
 from etcdtui.model.diagnosis.causes import Cause
@@ -37,3 +38,4 @@ class RepairDecision:
     overrides: Any = None  # the operator's previous ``unsupportedConfigOverrides``
     accept: tuple[AcceptableRisk, ...] = ()
     is_partly_measured: bool = False  # ``largest`` may lack a directory
+    outage: Outage | None = None

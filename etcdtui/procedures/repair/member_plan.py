@@ -8,6 +8,7 @@ from typing import ClassVar
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.outage import RESTART_OUTAGE_SECONDS, Outage
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
@@ -117,7 +118,9 @@ class RepairRequest:
             cluster.get_layout(host),
         )
         obstacles = member_checks.make_intent(decision).list_obstacles(view)
-        decision = replace(decision, accept=list_risks(obstacles))
+        decision = replace(
+            decision, accept=list_risks(obstacles), outage=_estimate_outage(view, diagnosis.cause)
+        )
         try:
             decision = repair.decide(cluster, probe, decision)
         except EtcdTuiError as exc:
@@ -129,7 +132,7 @@ class RepairRequest:
         # The summary has the plan's own, longer measurement of the disk.
         reasons = tuple(str(row) for row in diagnosis.reasons if row.label != CONTENTS_LABEL)
         procedure = build(context.make_run_id(KIND), view.name, decision, reasons)
-        procedure = _announce_restart(view, procedure, decision)
+        procedure = replace(procedure, warning=_warn_of_restore_pod(view, decision))
         summary = (
             *procedure.summary,
             *(summarise_kept_backups(view, host) if action is Action.FREE_DISK else ()),
@@ -139,21 +142,25 @@ class RepairRequest:
         return add_debug_pod_steps(name_missing_probes(replace(procedure, summary=summary), obstacles), view)
 
 
-def _announce_restart(view: ClusterView, procedure: Procedure, decision: RepairDecision) -> Procedure:
-    """Say what restarting etcd costs if quorum needs every member, or if it runs in a restore pod."""
-    repair, quorum = decision.cause.info.repair, assess_cluster(view).health.quorum
-    if has_trait(decision.cause, Trait.CERTIFICATE) and quorum.voters == quorum.needed:
-        outage = ("Down", "etcd and the API while a member restarts, because quorum needs every member")
-        return replace(procedure, summary=(*procedure.summary, outage))
-    if repair is None or repair.kind not in (RepairKind.RESTART_HUNG, RepairKind.RESTART_FROZEN):
-        return procedure
-    if quorum.voters == 1:
-        outage = ("Down", "etcd and the API, until their only member has started again")
-        procedure = replace(procedure, summary=(*procedure.summary, outage))
-    if pod := find_restore_pods(view).get(decision.name):
-        warning = f"{decision.name} runs the restore pod, and {pod.restart_effect}."
-        procedure = replace(procedure, warning=warning)
-    return procedure
+def _restarts_etcd(cause: Cause) -> bool:
+    repair = cause.info.repair
+    return repair is not None and repair.kind in (RepairKind.RESTART_HUNG, RepairKind.RESTART_FROZEN)
+
+
+def _estimate_outage(view: ClusterView, cause: Cause) -> Outage | None:
+    """Return what restarting etcd costs if quorum needs every member."""
+    quorum = assess_cluster(view).health.quorum
+    if has_trait(cause, Trait.CERTIFICATE) and quorum.voters == quorum.needed:
+        when = "while members restart, because quorum needs all"
+        return Outage(quorum.voters * RESTART_OUTAGE_SECONDS, when)
+    if _restarts_etcd(cause) and quorum.voters == 1:
+        return Outage(RESTART_OUTAGE_SECONDS, "while their only member restarts")
+    return None
+
+
+def _warn_of_restore_pod(view: ClusterView, decision: RepairDecision) -> str:
+    pod = find_restore_pods(view).get(decision.name) if _restarts_etcd(decision.cause) else None
+    return f"{decision.name} runs the restore pod, and {pod.restart_effect}." if pod else ""
 
 
 def _choose_problem(view: ClusterView, member_id: int) -> NodeProblem | None:
@@ -200,6 +207,7 @@ def build(
             *(summarise_disk_repair(decision) if frees_disk else [("Repair", _find_repair_title(steps))]),
             *summarise_risks(decision.accept),
         ),
+        outage=decision.outage,
         conditions=get_repair_strategy(decision.cause).make_conditions(decision, changing_keys),
         works_on_full_disks=frees_disk,
         noun="repair",

@@ -307,7 +307,7 @@ def build(
     safeguard_rows = missing_safeguards or (("Backup", decision.reused_backup or offer),)
     summary = (
         *decision.gain,
-        *_summarise_harm(decision),
+        *_summarise_left_out(decision),
         *_summarise_state(decision),
         *safeguard_rows,
         *summarise_risks((*decision.accept, *risks)),
@@ -321,6 +321,7 @@ def build(
         steps,
         reasons,
         summary,
+        outage=defragment_steps.estimate_outage(decision.due_turns),
         conditions=_make_conditions(decision, steps),
         lockless=not decision.locks,
         warning=INSUFFICIENT_GAIN_WARNING if is_gain_too_small(decision.gain) else "",
@@ -344,7 +345,7 @@ def _build_disarming(procedure_id: str, cluster: str, decision: NospaceDecision)
         decision,
         steps,
         summary=(
-            *_summarise_harm(decision),
+            *_summarise_left_out(decision),
             *_summarise_state(decision),
             *(() if decision.locks else (_NO_LOCK_ROW,)),
         ),
@@ -384,12 +385,11 @@ def _make_conditions(decision: NospaceDecision, steps: tuple[Step, ...]) -> tupl
     )
 
 
-def _summarise_harm(decision: NospaceDecision) -> LabelledLines:
-    downtime = defragment_steps.summarise_downtime(decision.due_turns)
+def _summarise_left_out(decision: NospaceDecision) -> LabelledLines:
     if not decision.left_out:
-        return downtime
+        return ()
     names = join_with_and([name for _, name in decision.left_out])
-    return (*downtime, ("Left out", f"{names}; the alarm may return with its old database"))
+    return (("Left out", f"{names}; the alarm may return with its old database"),)
 
 
 def _list_missing_safeguards(decision: NospaceDecision) -> LabelledLines:
@@ -417,7 +417,7 @@ def _make_compaction_steps(
         facts=(
             ("Keys", "keep their current values"),
             ("Older values", "can no longer be read"),
-            *_summarise_harm(decision),
+            *_summarise_left_out(decision),
             *missing_safeguards,
         ),
         command=f"etcdctl compaction --physical {decision.revision}",

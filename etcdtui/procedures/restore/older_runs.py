@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.model.advice.outage import OUTAGE_LABEL
 from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, HostJob, Step, StepContext
@@ -69,7 +70,7 @@ def _make_stop_gate(decision: RestoreTargets) -> Gate:
         GateKind.PHRASE,
         decision.cluster_label,
         f"Stop {components} on {format_affected_hosts(decision)}? All data is kept.",
-        facts=(("Down", f"until {decision.description} is done"),),
+        facts=((OUTAGE_LABEL, f"until {decision.description} is done"),),
         action="Stop etcd",
     )
 

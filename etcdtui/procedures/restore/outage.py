@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Sequence, Set
 from typing import Final
 
+from etcdtui.model.advice.outage import Outage
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
@@ -33,22 +34,24 @@ def describe_cause(view: ClusterView) -> str:
     return "; ".join(faults)
 
 
-def describe_expected_outage(
+def estimate_outage(
     decision: RestoreTargets, steps: Sequence[Step], settled_keys: Set[str] = frozenset()
-) -> str:
+) -> Outage:
     keys = select_steps(steps, first=_get_first_outage_key(decision), last=step_keys.API_STARTED)
-    minutes = round(sum(step.duration for step in steps if step.key in keys - settled_keys) / 60)
+    seconds = max(60.0, sum(step.duration for step in steps if step.key in keys - settled_keys))
     unmeasured = ""
     if isinstance(decision, RestoreDecision) and step_keys.DELIVER in keys - settled_keys:
         unmeasured = describe_unmeasured_transfer(decision)
     if keys & settled_keys:
-        return f"etcd and the API, for about {max(minutes, 1)} min more{unmeasured}"
-    text = f"etcd and the API, for about {minutes} min{unmeasured}"
-    return (
-        f"{text} in two outages: etcd restarts once"
-        if decision.source is RestoreSource.MEMBER_IN_PLACE
-        else text
-    )
+        return Outage(seconds, f"more{unmeasured}")
+    when = f"{describe_outage_start(decision)}{unmeasured}"
+    if decision.source is RestoreSource.MEMBER_IN_PLACE:
+        when += ", in two outages"  # etcd restarts once
+    return Outage(seconds, when)
+
+
+def describe_outage_start(decision: RestoreTargets) -> str:
+    return "from now" if decision.was_down else "after you confirm"
 
 
 def describe_measured_outage(decision: RestoreTargets, get_history: Callable[[str], StepHistory]) -> str:

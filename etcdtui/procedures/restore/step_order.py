@@ -17,7 +17,7 @@ from etcdtui.procedures.restore.change_report import add_change_report
 from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.older_runs import adapt_older_steps
-from etcdtui.procedures.restore.outage import describe_expected_outage
+from etcdtui.procedures.restore.outage import estimate_outage
 from etcdtui.procedures.restore.phases import (
     BRING_UP_PHASE,
     CHECK_PHASE,
@@ -189,11 +189,8 @@ def make_restore_procedure(
             decision,
             steps,
             reasons,
-            summary=(
-                ("Lost", decision.lost),
-                *source_rows,
-                ("Down", describe_expected_outage(decision, steps)),
-            ),
+            summary=(("Lost", decision.lost), *source_rows),
+            outage=estimate_outage(decision, steps),
             conditions=tuple(iter_restore_conditions(decision, steps)),
             incomplete=describe_missing_nodes(decision),
             was_reordered=True,

@@ -175,14 +175,17 @@ def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
     if procedure.summary:
         confirmed_step = run.step_to_confirm_with_plan
         gate_facts = confirmed_step.gate.facts if confirmed_step else ()
-        facts = dict.fromkeys((*procedure.summary, *gate_facts))
+        facts = dict.fromkeys((*procedure.summary_with_outage, *gate_facts))
         return _render_plan_facts(procedure, (*facts, *time_rows, *phrase_rows), width)
     # The banner already shows the warning.
     other_reasons = [reason for reason in procedure.reasons if reason != procedure.warning][:3]
     reasons = [
         line for reason in other_reasons for line in wrap_line(((sanitize(reason, 400), Role.PLAIN),), width)
     ]
-    return [*reasons, *_render_plan_facts(procedure, (*time_rows, *phrase_rows), width)]
+    return [
+        *reasons,
+        *_render_plan_facts(procedure, (*procedure.summary_with_outage, *time_rows, *phrase_rows), width),
+    ]
 
 
 def _render_plan_facts(procedure: Procedure, facts: LabelledLines, width: int) -> list[Line]:

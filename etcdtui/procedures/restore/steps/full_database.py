@@ -13,6 +13,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
 from etcdtui.guidance.hints import ReadKey, cite_hint, explain_hint
 from etcdtui.model.advice.defragmentation import NOSPACE
+from etcdtui.model.advice.outage import OUTAGE_LABEL
 from etcdtui.model.obstacles.obstacle import DISK_RESERVE_BYTES
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
@@ -36,7 +37,7 @@ def make_clear_nospace_step(decision: RestoreTargets) -> Step:
         prompt=f"Compact and defragment the restored database to clear {NOSPACE}?",
         facts=(
             ("Keys", "keep their current values"),
-            ("Down", "the only member answers no client meanwhile"),
+            (OUTAGE_LABEL, "the only member answers no client meanwhile"),
         ),
         command="etcdctl compaction REVISION && etcdctl defrag && etcdctl alarm disarm",
         action="Free space",

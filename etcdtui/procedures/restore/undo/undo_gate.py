@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from etcdtui.model.advice.outage import OUTAGE_LABEL, Outage, describe_outage
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.deferred import deferred
@@ -18,6 +19,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import QUORUM_ACCEPTED, OldFile, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.outage import describe_outage_start
 from etcdtui.procedures.restore.steps.collect_old_data import SOURCE_FACT
 from etcdtui.procedures.restore.steps.database_copies import is_verified_in_place
 from etcdtui.procedures.restore.steps.script_changes import estimate_script_seconds
@@ -38,13 +40,13 @@ class UndoOutlook:
     """What to expect of an undo. ``warning`` opens the plan, and follows the question."""
 
     lost: str
-    down: str
+    outage: Outage
     result: str
     warning: str = ""
 
     @property
     def summary(self) -> LabelledLines:
-        return ("Lost", self.lost), ("Down", self.down), ("Result", self.result)
+        return ("Lost", self.lost), ("Result", self.result)
 
 
 def describe_move_back(
@@ -54,12 +56,13 @@ def describe_move_back(
     if hosts_without_data:
         result += f"; there is none on {join_with_and(hosts_without_data)}"
     if expects_quorum:
-        return UndoOutlook(lost, _describe_downtime(estimate_stop_seconds(restore)), result)
+        seconds = estimate_stop_seconds(restore) + USUAL_START_SECONDS
+        return UndoOutlook(lost, Outage(seconds, describe_outage_start(restore)), result)
     state = "that may have no quorum" if restore.may_have_had_quorum else "without quorum"
     warning = f"This returns to a cluster {state}."
     if off_hosts := join_with_and([node.host for node in restore.powered_off_others]):
         warning += f" Its members include {off_hosts}, which the undo does not start."
-    return UndoOutlook(lost, "the API, until quorum is repaired", result, warning)
+    return UndoOutlook(lost, Outage(None, "until quorum is repaired"), result, warning)
 
 
 def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None = None) -> UndoOutlook:
@@ -86,11 +89,8 @@ def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None =
     result = f"new members with {origin} {source.host}, revision {format_number(source.revision)}"
     if off_hosts := join_with_and([node.host for node in decision.powered_off_others]):
         result += f"; they have quorum without {off_hosts}, which must stay off"
-    return UndoOutlook(decision.lost, _describe_downtime(seconds) + unmeasured, result, warning)
-
-
-def _describe_downtime(seconds_until_start: float) -> str:
-    return f"etcd and the API, for about {round((seconds_until_start + USUAL_START_SECONDS) / 60)} min"
+    outage = Outage(seconds + USUAL_START_SECONDS, f"{describe_outage_start(decision)}{unmeasured}")
+    return UndoOutlook(decision.lost, outage, result, warning)
 
 
 def make_undo_gate(targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
@@ -103,7 +103,7 @@ def make_undo_gate(targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
         GateKind.PHRASE,
         f"put {targets.cluster_label} back",
         prompt,
-        facts=outlook.summary,
+        facts=(*outlook.summary, (OUTAGE_LABEL, describe_outage(outlook.outage))),
         action="Stop etcd",
     )
 

@@ -340,6 +340,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         steps,
         (reason,),
         summary=summary,
+        outage=outlook.outage,
         conditions=conditions,
         incomplete=describe_missing_nodes(second_restore) if second_restore else "",
         warning=f"{outlook.warning} {origin.doubt}".strip(),
