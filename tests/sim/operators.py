@@ -92,6 +92,14 @@ class Operators:
         self._rollouts = {name: SimulatedRollout(pods, delays, clock) for name, pods in self._pods.items()}
         self._settled_versions = {}
 
+    @property
+    def guard_blocks_new_nodes(self):
+        return self._etcd.guard_blocks_new_nodes
+
+    @guard_blocks_new_nodes.setter
+    def guard_blocks_new_nodes(self, value):
+        self._etcd.guard_blocks_new_nodes = value
+
     def issue_certificates(self):
         nodes = [host.node for host in self._cluster.hosts.values()]
         for node, kind in self.secrets.list_missing(nodes):

@@ -74,6 +74,8 @@ class EtcdOperator:
         self._scaling = MemberScaler(etcd, release, clock)
         self._last_sample: dict[str, ConditionReport] = {}
         self._next_sample_at = 0.0
+        # True for the builds of 4.13 and 4.14 from November 2023, which ask the guard during a rollout too
+        self.guard_blocks_new_nodes = False
 
     def write_initial_status(self, revision: int) -> None:
         """Write the status of a new installation, whose nodes all run ``revision``."""
@@ -119,17 +121,16 @@ class EtcdOperator:
         inputs = self._collect_inputs(resource["spec"], members, nodes)
         if not members and not self._release.is_at_least("4.21"):
             inputs["voters"] = before.inputs["voters"]
-        # The quorum guard blocks new revisions only between rollouts.
         status = self._rollout.step(
             before,
             nodes,
             inputs,
-            is_blocked=lambda status: status.is_done and bool(refusal),
+            is_blocked=lambda status: self._is_guard_asked(status) and bool(refusal),
             can_install=self._is_revision_stored,
         )
         if status.latest != before.latest:
             self._publish_revision(status)
-        guard_error = refusal if status.is_done else ""
+        guard_error = refusal if self._is_guard_asked(status) else ""
         reports = quorum_guard.report_refusal(self._release, guard_error)
         reports += self._build_reports(members, healthy_ids, nodes, status)
         self._write_status(status, self._delay_reports(reports), resource)
@@ -138,6 +139,10 @@ class EtcdOperator:
         )
         if members:
             self._scale(resource["spec"], members, healthy_ids, nodes, status)
+
+    def _is_guard_asked(self, status: RolloutStatus) -> bool:
+        """The quorum guard blocks new revisions only between rollouts, and a new Node counts as one."""
+        return status.is_done or self.guard_blocks_new_nodes
 
     def _list_healthy_ids(self, members: Sequence[LabMember], nodes: Sequence[NodeState]) -> set[str]:
         """checkSingleMemberHealth, release-5.0: a learner only has to answer, so it counts while it runs."""

@@ -2,7 +2,7 @@
 
 Source: cluster-etcd-operator, ``CheckSafeToScaleCluster`` in ``ceohelpers/bootstrap.go`` and its callers,
 release-4.10, 4.12, 4.16 to 4.20, and 5.0. On all of them it allows everything while any node is behind the
-latest revision, as a new Node is.
+latest revision, as a new Node is. Only release-4.14 as of 20 November 2023 was found without that exemption.
 """
 
 from __future__ import annotations
