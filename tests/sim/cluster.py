@@ -19,6 +19,7 @@ from etcdtui.lab.object_store import (
     MACHINES,
     NODES,
     PODS,
+    POOLS,
     make_already_exists_error,
     make_bad_request_error,
     make_not_found_error,
@@ -33,6 +34,7 @@ from tests.sim.data import INSTALLATION, EtcdState, MemberData
 from tests.sim.etcd import Etcd, EtcdError
 from tests.sim.files import DATA, STATIC_PODS
 from tests.sim.hosts import Host
+from tests.sim.machine_config import MASTER_POOL, MachineConfigOperator
 from tests.sim.machines import INSTALLATIONS, Machines
 from tests.sim.naming import Naming
 from tests.sim.nodes import SIGNERS, Nodes
@@ -91,6 +93,7 @@ class SimulatedCluster:
         self.nodes, self.machines = Nodes(self), Machines(self)
         self.metal = self.machines.metal
         self.operators = Operators(self, delays)
+        self.machine_config = MachineConfigOperator(self)
         self.changes, self.started_jobs = [], []
         self.link_speeds = (1e9, 1e9)  # bytes per second from the hosts, and to them
         self.observers = []  # called after every change by etcdtui, and after every round
@@ -154,6 +157,7 @@ class SimulatedCluster:
             self.machines.step()
         else:
             self.nodes.note_outage()
+        self.machine_config.step(api_is_up=can_write)
         if self.has_operator:
             self.operators.step(api_is_up=can_write)
         for observe in self.observers:
@@ -277,6 +281,16 @@ class SimulatedCluster:
         overrides = {quorum_guard.OVERRIDE_KEY: True} if off else None
         self.store.patch(ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": overrides}})
 
+    def start_pool_update(self, first=None):
+        """Render a new configuration for the master pool, which is created if need be.
+
+        The node ``first`` stands for the one in the first zone. Otherwise the oldest begins.
+        """
+        self.machine_config.render_configuration(first)
+
+    def set_pool_paused(self, *, paused):
+        self.store.patch(POOLS, MASTER_POOL, {"spec": {"paused": paused}})
+
     def raise_alarm(self, kind, name=NODE_1):
         quorum = self.etcd.quorum
         quorum.commit(alarms=(*quorum.state.alarms, (self.get_member_id(name), kind)))
@@ -349,6 +363,11 @@ class SimulatedCluster:
     @property
     def is_guard_off(self):
         return quorum_guard.is_overridden(self.store.find(ETCDS, "cluster")["spec"])
+
+    @property
+    def is_pool_paused(self):
+        pool = self.store.find(POOLS, MASTER_POOL)
+        return bool(pool and pool.get("spec", {}).get("paused"))
 
     def list_changes(self, *words):
         return [change for change in self.changes if set(words) <= set(change)]

@@ -192,6 +192,15 @@ def start_node_update(cluster, name, state="Working"):
     cluster.store.patch(NODES, name, {"metadata": {"annotations": annotations}})
 
 
+def lose_node_in_update(cluster, name, fault="off", settle_seconds=SETTLE_SECONDS):
+    """The node is the first of an update of its pool, and does not return from the reboot."""
+    cluster.start_pool_update(first=name)
+    host = cluster.hosts[name]
+    cluster.advance_until(lambda: not host.is_on)
+    cluster.machine_config.cancel_boot(host)
+    inject(cluster, fault, name, settle_seconds=settle_seconds)
+
+
 def start_node_deletion(cluster, name):
     cluster.store.patch(NODES, name, {"metadata": {"deletionTimestamp": format_timestamp(cluster.now)}})
 

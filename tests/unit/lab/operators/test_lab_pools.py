@@ -9,14 +9,15 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab.api import machine_config_pools, objects
+from etcdtui.lab.api import machine_config_pools, objects, writes
+from etcdtui.lab.api.resources import RESOURCES_BY_PATH
 from etcdtui.lab.faults.actions import ACTIONS
 from etcdtui.lab.metadata import build_condition
 from etcdtui.lab.object_store import NODES, POOLS, LabObjectStore
 from etcdtui.lab.operators import machine_config_pools as pools
 from etcdtui.lab.operators.provisioning.node_joining import register_node
 from etcdtui.model.cluster.platform import NodeUpdate, PoolFacts
-from etcdtui.openshift.api_objects import parse_nodes, parse_pools
+from etcdtui.openshift.api_objects import POOLS_PATH, parse_nodes, parse_pools
 
 NAMES = ("masternode1", "masternode2", "masternode3")
 
@@ -106,3 +107,11 @@ def test_pool_is_updating_while_its_status_lags_behind_a_new_configuration(lab):
     desired = lab.store.list(POOLS)[0]["spec"]["configuration"]["name"]
     assert parse_pool_with(desired) == PoolFacts("master", 3, 3)
     assert parse_pool_with("rendered-master-before") == PoolFacts("master", 3, 3, updating=True)
+
+
+def test_merge_patch_pauses_a_pool_and_keeps_its_configuration(lab):
+    lab.machines = SimpleNamespace(metal=SimpleNamespace(admit=lambda resource, after, *_, **__: after))
+    lab.run_action("pool-rollout", "masternode2")
+    resource, patch = RESOURCES_BY_PATH[POOLS_PATH], {"spec": {"paused": True}}
+    writes.update_object(lab, resource, "master", "", patch, writes.MERGE_PATCH_TYPE, dry_run=False)
+    assert lab.list_pools() == (PoolFacts("master", 3, 0, paused=True),)
