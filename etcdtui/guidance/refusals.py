@@ -63,3 +63,4 @@ class Refusal(PublicCode):
     SERVER_REQUIRED = "server-required", "a server must be chosen for the new bare-metal node"
     MEMBER_MISSING = "member-missing", "the work can wait until a missing member is back"
     LAST_API_SERVER = "last-api-server", "no other node has a working API server"
+    OUTAGE = "outage", "the action takes etcd and the API down, which has to be accepted"

@@ -24,6 +24,7 @@ _KIND_BY_PLURAL = {
     "kubeapiservers": "kubeapiserver",
     "kubecontrollermanagers": "kubecontrollermanager",
     "kubeschedulers": "kubescheduler",
+    "machineconfigpools": "machineconfigpool",
     "machines": "machine",
     "nodes": "node",
     "secrets": "secret",

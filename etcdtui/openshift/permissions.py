@@ -122,6 +122,7 @@ WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
         *_list_machine_permissions("get create delete"),
         Permission("list", "controlplanemachinesets", "machine.openshift.io", machine_api.NAMESPACE),
         *_expand_verbs("get delete", "nodes"),
+        *_expand_verbs("get patch", "machineconfigpools", "machineconfiguration.openshift.io"),
         *CSR_APPROVAL_PERMISSIONS,
     ),
     "restore": (

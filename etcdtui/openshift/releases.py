@@ -66,7 +66,7 @@ class RestoreScriptTraits:
 class ReleaseFeatures:
     """Known features of a platform; None or empty if its release is unknown."""
 
-    has_quorum_guard: bool | None = None  # the operator's quorum guard must be disabled to replace a member
+    has_quorum_guard: bool | None = None  # it holds back rollouts while no failure is tolerated
     # Whether three secrets of the node must be deleted to replace its member.
     needs_secret_deletion: bool | None = None
     csr_path: str = ""  # API path of certificate signing requests

@@ -9,6 +9,9 @@ from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import find_member_node, join_nodes
+from etcdtui.model.cluster.operators.quorum_guard import (
+    is_guard_needed_now,
+)
 from etcdtui.model.cluster.unread_sources import find_running_lock, list_late_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
@@ -39,6 +42,8 @@ def list_next_steps(
     is_settled = health.level is HealthLevel.HEALTHY and not any(step.wait_seconds for _, step in candidates)
     steps = [problem.step for problem in ready if problem.keeps_learner_down]
     steps += [step for order, step in candidates if is_settled or order <= StepOrder.OTHER]
+    if is_guard_needed_now(view):
+        steps = _add_guard_step(steps, [step for _, step in candidates if step.kind is NextStepKind.GUARD])
     if _may_unknown_run_be_active(
         view
     ):  # it may have caused the problems on purpose, and will deal with them
@@ -48,6 +53,16 @@ def list_next_steps(
         is_cluster_wide = has_trait(step.problem, Trait.CLUSTER_WIDE) or step.problem == FindingCode.LOCK_HELD
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return _move_api_steps_forward(list(unique_steps.values()))
+
+
+def _add_guard_step(steps: list[NextStep], guard_steps: list[NextStep]) -> list[NextStep]:
+    """The quorum guard comes before any wait or change of the members, but after the repairs."""
+    is_later = (
+        step.kind is NextStepKind.WAIT or _may_replace(step) or has_trait(step.problem, Trait.CHANGES_MEMBERS)
+        for step in steps
+    )
+    index = next((index for index, later in enumerate(is_later) if later), len(steps))
+    return [*steps[:index], *guard_steps, *steps[index:]]
 
 
 def _drop_futile_waits(findings: Sequence[Finding]) -> list[Finding]:

@@ -39,6 +39,7 @@ _EFFECT_CODES = (
     FindingCode.OPERATOR_DISAGREES,
     FindingCode.ROLLOUT_DUE,
     FindingCode.ROLLOUT_STUCK,
+    FindingCode.POOL_PAUSED,
     FindingCode.NODES_DIFFER,
     FindingCode.NODE_LEAVING,
     FindingCode.MACHINE_SET_STUCK,
@@ -92,6 +93,8 @@ class RunAdvice:
 
     def _is_urgent(self, step: NextStep, problems: Sequence[NodeProblem]) -> bool:
         if step.problem in _LOCK_CODES:  # of a repair that has borrowed the lock
+            return True
+        if step.problem == FindingCode.UPDATE_NEEDS_VOTE:
             return True
         if any(step.problem == code and code.step_order is StepOrder.ACCESS for code in FindingCode):
             return True

@@ -9,15 +9,17 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.operators.open_items import (
-    GUARD_OFF_COMMAND,
     NODE_STARTUP_SECONDS,
     advise_binding_claim,
     find_restore_pods,
     format_redeployment_command,
-    is_guard_blocking,
     is_rollout_due,
 )
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds, list_condition_rows
+from etcdtui.model.cluster.operators.quorum_guard import (
+    GUARD_OFF_COMMAND,
+    is_blocked_by_guard,
+)
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
@@ -108,7 +110,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         return _diagnose_absent_node(view, node, name)
     if needs_machine(view, node):
         return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine")
-    if obstacle := diagnose_missing_pod(view, health, node):
+    if obstacle := diagnose_missing_pod(view, node):
         return replace(obstacle, advice=RecommendedAction.REPLACE, step="Give it a new member", command="")
     conditions = list_condition_rows(platform.seen_etcd_operator.conditions)
     is_overdue = count_quiet_seconds(view) > Cause.NOT_ADDED_YET.info.wait_seconds
@@ -156,12 +158,12 @@ def _find_lack_of_operator(view: ClusterView, health: ClusterHealth) -> str:
     return ""
 
 
-def diagnose_missing_pod(view: ClusterView, health: ClusterHealth, node: ClusterNode) -> Diagnosis | None:
+def diagnose_missing_pod(view: ClusterView, node: ClusterNode) -> Diagnosis | None:
     """Return why the operator is not going to install etcd on this Ready node."""
     platform = view.platform
     if platform.has_etcd_operator is not True or not (node.api_node and node.api_node.ready):
         return None
-    if is_guard_blocking(platform.seen_etcd_operator, health):
+    if is_blocked_by_guard(view, node.api_node):
         summary = "the quorum guard is blocking the operator"
         return Diagnosis(Cause.GUARD_BLOCKS, summary, (), Confidence.CERTAIN, command=GUARD_OFF_COMMAND)
     host_facts = get_seen(view.observe_host_files(node.host), None) if node.host else None

@@ -73,7 +73,7 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     )
     platform = evidence.view.platform
     lacks_pod = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
-    if node and lacks_pod and (obstacle := diagnose_missing_pod(evidence.view, evidence.health, node)):
+    if node and lacks_pod and (obstacle := diagnose_missing_pod(evidence.view, node)):
         template = (obstacle.command or "").replace("{", "{{").replace("}", "}}")
         summary = f"the new member on {node.name} has no pod"
         return Diagnosis(obstacle.cause, summary, reasons, command=template)

@@ -27,6 +27,7 @@ class StepOrder(IntEnum):
     # These are due only once all members vote and nothing is awaited.
     QUORUM_GUARD = auto()
     BACKUP = auto()
+    PAUSED_UPDATE = auto()
 
 
 class FindingCode(PublicCode):
@@ -91,6 +92,13 @@ class FindingCode(PublicCode):
     ROLLOUT_DUE = "rollout-due", "an etcd rollout is pending", 5
     ROLLOUT_STUCK = "rollout-stuck", "an etcd rollout is making no progress", 3
     QUORUM_GUARD_OFF = "quorum-guard-off", "the quorum guard is turned off", 4, StepOrder.QUORUM_GUARD
+    UPDATE_NEEDS_VOTE = (
+        "update-needs-vote",
+        "an update will reboot a voter that quorum needs",
+        1,
+        StepOrder.QUORUM,
+    )
+    POOL_PAUSED = "pool-paused", "an update of the nodes was left paused", 4, StepOrder.PAUSED_UPDATE
     API_INCOMPLETE = "api-incomplete", "the API answers, but some of its parts were not read", 6
     NOT_READ = "not-read", "a source was not read, so a fault there would be missed", 6
     LOGGED_HARM = "logged-harm", "saved logs show that clients were delayed or failed earlier", 5

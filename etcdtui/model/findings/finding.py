@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 NO_LOGIN_FINDING_KEY = "no-host"  # key of the finding that no host lets us in
 NO_NETWORK_FINDING_KEY = "no-network"  # key of the finding that no host can be reached at all
+NEEDED_VOTER_UPDATE_KEY = "update-needs-vote"  # key of the finding that an update will cost quorum
 NO_HOSTS_FINDING_KEY = "api-no-hosts"  # key of the finding that only the API could have named a host
 NOT_READ_FINDING_KEY = "not-read"  # key of the finding that names the sources that were not read
 OPEN_RESTORE_KEY = "open-restore"  # in ``effect_of``, for a member that a restore has taken out of service

@@ -19,12 +19,17 @@ from etcdtui.model.cluster.operators.degraded_conditions import (
 from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.operators.open_items import (
     ROLLOUT_OVERDUE_SECONDS,
-    advise_enabling_quorum_guard,
     find_rollout_obstacle,
-    is_guard_blocking,
 )
 from etcdtui.model.cluster.operators.operator_progress import make_condition_row
 from etcdtui.model.cluster.operators.operator_status import count_operator_discrepancy
+from etcdtui.model.cluster.operators.quorum_guard import (
+    EXPECTED_REFUSAL_NOTE,
+    advise_enabling_quorum_guard,
+    find_blocked_node,
+    is_guard_blocking,
+    is_guard_needed_now,
+)
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
     NodeUpdate,
@@ -57,6 +62,8 @@ _NO_BACKUP_NOTE = EvidenceRow(
     "Note",
     "cluster-backup.sh refuses to run during a rollout, because the parts of a backup might not match.",
 )
+_GUARD_OFF_NOTE = "This is expected during a restore, or while a member is replaced on the same host."
+_NEEDED_GUARD_NOTE = "Quorum needs every voter, so each restart by the operator takes the API down."
 # These have a pod or a Machine on every control plane node, and miss one that is down or drained.
 _NODE_DEPENDENT_OPERATORS = (
     "authentication",
@@ -93,7 +100,7 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
             Severity.WARNING,
             "The etcd quorum guard is off. A rollout can break quorum.",
             make_rows("Set in", "the etcd operator's unsupportedConfigOverrides")
-            + make_rows("Note", "This is expected while a member is being replaced."),
+            + make_rows("Note", _NEEDED_GUARD_NOTE if is_guard_needed_now(view) else _GUARD_OFF_NOTE),
             advise_enabling_quorum_guard(view, health),
         )
     if facts.member_report and health.source == "etcd":
@@ -146,7 +153,10 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
         if not meaning.follows_member
     ][:MAX_CONDITIONS_QUOTED]
     if name == "etcd" and is_guard_blocking(view.platform.etcd_report, health):
-        notes.append(EvidenceRow("Effect", "The quorum guard blocks new revisions."))
+        if find_blocked_node(view):
+            notes.append(EvidenceRow("Effect", "The quorum guard blocks new revisions."))
+        else:
+            notes.append(EvidenceRow("Note", f"{EXPECTED_REFUSAL_NOTE} Leave it on."))
     severity, run = Severity.WARNING, find_shared_run(view)
     if (
         run

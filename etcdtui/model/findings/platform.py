@@ -15,12 +15,14 @@ from etcdtui.model.cluster.control_plane_size import decide_size
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.operators.node_faults import explain_unready_node, quote_unready_node
+from etcdtui.model.cluster.operators.pool_updates import list_updating_voters
 from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.api_outage import explain_api_outage
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
+    NEEDED_VOTER_UPDATE_KEY,
     NO_NETWORK_FINDING_KEY,
     Finding,
     Rule,
@@ -181,6 +183,9 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         may_be_deleted = is_only_cordoned and (is_unexplained or isinstance(view.platform.machines, Unknown))
         machine = get_seen(view.platform.find_machine(departure.node), None)
         report = make_rows("Node", departure.report)
+        causes: tuple[str, ...] = (make_reported_member_key(departure.node),)
+        if departure.ends_by_itself and any(n.name == departure.node for n in list_updating_voters(view)):
+            causes += (NEEDED_VOTER_UPDATE_KEY,)
         caution = "Do not take another control plane node down in the meantime."
         yield Finding(
             FindingCode.NODE_LEAVING,
@@ -190,7 +195,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             report + make_rows("Machine", machine.report if machine else "") + make_rows("Note", caution),
             make_manual_step("") if may_be_deleted else departure.step,
             departure.node,
-            effect_of=(make_reported_member_key(departure.node),),
+            effect_of=causes,
             effect_evidence=report if departure.is_stuck else (),
             is_routine=departure.ends_by_itself,
         )

@@ -10,9 +10,11 @@ from collections.abc import Iterator
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.operators.open_items import (
-    advise_enabling_quorum_guard,
     describe_restore_pod,
     find_restore_pods,
+)
+from etcdtui.model.cluster.operators.quorum_guard import (
+    advise_enabling_quorum_guard,
 )
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.topology import find_external_manager

@@ -17,6 +17,8 @@ class Effect(Flag):
     STARTS_ROLLOUT = auto()
     ADDS_MEMBER = auto()  # or gives it a vote
     # Nodes and Machines
+    PAUSES_UPDATE = auto()
+    RESUMES_UPDATE = auto()
     DELETES_NODE = auto()
     DELETES_OTHER_NODE = auto()  # of a lost host that is not the one being replaced
     ADMITS_NODE = auto()

@@ -11,6 +11,9 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import find_restore_pods, is_revision_pending, list_open_items
+from etcdtui.model.cluster.operators.quorum_guard import (
+    is_guard_needed_now,
+)
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, describe_unknown
@@ -141,8 +144,7 @@ def build_open_item_facts(view: ClusterView, *tasks: RemainingTask | str) -> dic
 def _make_item_task(view: ClusterView, step: NextStep) -> RemainingTask:
     if step.kind is not NextStepKind.GUARD:
         return RemainingTask(step.message)
-    # The guard waits for the missing members, whose last replacement turns it on.
-    is_later = bool(assess_cluster(view).health.expected_members)
+    is_later = bool(assess_cluster(view).health.expected_members) and not is_guard_needed_now(view)
     return RemainingTask(step.message, is_later, covered_by=(NextStepKind.GUARD, NextStepKind.REPLACE))
 
 

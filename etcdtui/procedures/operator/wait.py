@@ -18,12 +18,15 @@ from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import (
-    GUARD_OFF_COMMAND,
     ROLLOUT_OVERDUE_SECONDS,
     describe_blocked_rollout,
-    is_guard_blocking,
 )
 from etcdtui.model.cluster.operators.operator_progress import quote_conditions, reports_only_missing_pods
+from etcdtui.model.cluster.operators.quorum_guard import (
+    GUARD_OFF_COMMAND,
+    find_blocked_node,
+    is_guard_blocking,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.api_objects import ETCD_PATH, parse_conditions
 from etcdtui.openshift.operator_activity import LEASE_PATH, LOG_COMMAND, parse_lease_renewal_time
@@ -166,8 +169,10 @@ def _suggest_next_step(view: ClusterView) -> str:
     """
     if stuck_target := describe_blocked_rollout(view):
         return Advice(f"For now {stuck_target.state}.", stuck_target.step.message)
-    health = assess_cluster(view).health
-    if health.expected_members and is_guard_blocking(view.platform.seen_etcd_operator, health):
+    health, operator = assess_cluster(view).health, view.platform.seen_etcd_operator
+    # The only member after a restore has to restart in any case.
+    is_single = health.quorum.voters == 1 and health.expected_members and is_guard_blocking(operator, health)
+    if is_single or find_blocked_node(view):
         return Advice(
             "The quorum guard is blocking the rollout. To turn the quorum guard off:",
             ShellCommand(GUARD_OFF_COMMAND),

@@ -227,11 +227,7 @@ def wait_longer_during_rollout(context: StepContext, decision: ReplaceDecision, 
 
 
 def advise_abandoning() -> str:
-    quorum_guard_key = format_key(WriteKey.QUORUM_GUARD)
-    return (
-        f"Stop, abandon this run ({format_key(WriteKey.ABANDON)}), "
-        f"and turn the quorum guard on ({quorum_guard_key})."
-    )
+    return f"Stop, and abandon this run ({format_key(WriteKey.ABANDON)})."
 
 
 def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView) -> CheckResult:

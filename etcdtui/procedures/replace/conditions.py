@@ -15,13 +15,24 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.outage import OUTAGE_LABEL, OUTAGE_PHRASE, describe_outage
 from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
 from etcdtui.model.obstacles.obstacle import Action
+from etcdtui.model.sources.unknown import list_unknown
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
-from etcdtui.procedures.engine.conditions import StepSelector, evaluate_check
+from etcdtui.procedures.cluster_checks import describe_api_wait
+from etcdtui.procedures.engine.conditions import StepSelector, evaluate_check, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.effects import Effect
-from etcdtui.procedures.engine.procedure import Check, Condition, HostCommand, ManualTask, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    Condition,
+    Gate,
+    HostCommand,
+    ManualTask,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.obstacle_checks import (
     check_api_read,
     make_renewable_risk_condition,
@@ -33,10 +44,13 @@ from etcdtui.procedures.replace.decision import (
     Replacement,
     ReplacementCase,
 )
+from etcdtui.procedures.replace.outage import Forecast, forecast_rollout, has_spare_vote, list_deleted_nodes
 from etcdtui.procedures.replace.providers import get_provider
-from etcdtui.procedures.replace.steps import node_steps, stop_etcd
+from etcdtui.procedures.replace.steps import node_steps, pool_steps, stop_etcd
 from etcdtui.procedures.replace.steps.backup_steps import has_required_backup
-from etcdtui.procedures.replace.steps.operator_steps import check_guard_still_off
+from etcdtui.procedures.replace.steps.guard_steps import is_guard_doubted
+from etcdtui.procedures.replace.steps.operator_steps import check_guard_still_off, check_guard_still_on
+from etcdtui.procedures.states import GateKind
 
 _REMOVAL = (
     Effect.POWERS_OFF_HOST
@@ -50,6 +64,10 @@ _DISRUPTION = Effect.DELETES_NODE | Effect.STARTS_ROLLOUT | Effect.ADDS_MEMBER
 _HOST_SWAP = Effect.DELETES_MACHINE | Effect.CREATES_MACHINE | Effect.ADMITS_NODE
 _PROVISION = Effect.PROVIDES_HOST | Effect.DELETES_FAILED_MACHINE
 _IRREVERSIBLE = Effect.REMOVES_MEMBER | Effect.DELETES_MACHINE
+_NODE_DELETION = (
+    Effect.DELETES_NODE | Effect.DELETES_OTHER_NODE | Effect.DELETES_MACHINE | Effect.DELETES_FAILED_MACHINE
+)
+_OUTAGE_ACCEPTED = "outage"
 
 
 def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Condition, ...]:
@@ -60,7 +78,11 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
     first, all_steps = replacement.members[0], StepSelector(steps)
     conditions = [
         Condition("no operator", _check_no_operator(), _select_steps_for_plain_etcd(first, steps)),
-        Condition("same cluster", checks.check_same_cluster(first), all_steps.select(Effect.WRITES_BACKUP)),
+        Condition(
+            "same cluster",
+            checks.check_same_cluster(first),
+            all_steps.select(Effect.WRITES_BACKUP | Effect.PAUSES_UPDATE),
+        ),
         *make_optional_backup_conditions(
             all_steps.select(_IRREVERSIBLE), has_required_backup, allow_forced=True
         ),
@@ -85,10 +107,63 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
             settled = _select_steps_without_own_rollout(decision, own_steps)
             conditions.append(make_renewable_risk_condition(intent, replacement.accept, settled))
             conditions.append(Condition("risks are known", check_api_read(intent), settled))
+    conditions += _make_outage_conditions(replacement, all_steps)
     return tuple(
         replace(condition, check=checks.wait_longer_during_rollout(first, condition.check))
         for condition in conditions
         if condition.steps
+    )
+
+
+def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> Iterator[Condition]:
+    """Nothing may restart a voter that quorum needs, unless the user has accepted that."""
+    decisions, first = replacement.members, replacement.members[0]
+    releasing = steps.select(_NODE_DELETION | Effect.REMOVES_MEMBER)
+    resuming = steps.select(Effect.RESUMES_UPDATE)
+    yield Condition("node can reboot", pool_steps.check_update_can_resume, resuming, may_recover=True)
+    if pool_steps.can_release_update(decisions) and list_deleted_nodes(decisions):
+        yield Condition("no update is waiting", pool_steps.check_no_update_waiting(decisions), releasing)
+    if first.is_exchange or not first.platform.operator or has_spare_vote(decisions):
+        return
+    if first.platform.keeps_guard:
+        yield Condition("quorum guard is on", check_guard_still_on, releasing)
+    if first.keeps_node_for_successor:
+        releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
+    if all(risk.key != Refusal.OUTAGE for risk in replacement.accept):
+        yield Condition(
+            "no outage", _check_no_outage(decisions), releasing, reconfirm=_make_outage_gate(decisions)
+        )
+
+
+def _forecast_own_outage(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
+    forecast = forecast_rollout(context.view(), decisions, is_guard_doubted=is_guard_doubted(context))
+    return forecast if forecast and forecast.cause else None
+
+
+@deferred
+def _check_no_outage(context: StepContext, decisions: Sequence[ReplaceDecision]) -> CheckResult:
+    if context.get_accepted(_OUTAGE_ACCEPTED):
+        return CheckResult(True, "The outage was accepted.")
+    facts = context.view().platform
+    if unknown := list_unknown(facts.etcd_operator, facts.nodes):
+        return refuse_as_unknown(describe_api_wait(unknown[0]))
+    if forecast := _forecast_own_outage(context, decisions):
+        return CheckResult(False, forecast.cause, code=Refusal.OUTAGE)
+    return CheckResult(True, "No rollout can reach the voters.")
+
+
+@deferred
+def _make_outage_gate(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Gate:
+    forecast = _forecast_own_outage(context, decisions)
+    if forecast is None:
+        return Gate(GateKind.CONFIRM, prompt="No outage is expected any more. Continue?")
+    return Gate(
+        GateKind.PHRASE,
+        OUTAGE_PHRASE,
+        forecast.cause,
+        facts=((OUTAGE_LABEL, describe_outage(forecast.outage)),),
+        action="Accept",
+        accepts={_OUTAGE_ACCEPTED: True},
     )
 
 

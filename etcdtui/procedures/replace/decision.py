@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
+from etcdtui.model.advice.outage import Outage
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.paths import Layout
@@ -62,6 +63,9 @@ class PlatformDecision:
     operator: bool = False
     version: str = ""
     guard: bool = False  # the quorum guard has to be turned off
+    keeps_guard: bool = (
+        False  # it stays on until it blocks the successor; with ``enables_guard``, it is turned on first
+    )
     overrides: Any = None
     secrets: Mapping[str, str] = field(default_factory=dict)
     kept_secrets: tuple[str, ...] = ()  # not deleted, because that would restart all members
@@ -125,6 +129,8 @@ class ReplaceDecision:
     deletes_secrets_last: bool = False
     # A machine set creates the new hosts of ``together`` at once, and only when all old Machines are gone.
     has_parallel_successors: bool = False
+    # The old Node and its Machine are deleted once the new Node is Ready, and hold a rollout back until then.
+    keeps_node_for_successor: bool = False
 
     def format_step_key(self, key: str) -> str:
         """Return the key of this member's step. The steps of all members but the first are numbered."""
@@ -172,7 +178,7 @@ class ReplaceDecision:
 
     @property
     def _overlaps_with_successor(self) -> bool:
-        return self.is_exchange and not self.leaves_before_successor
+        return self.keeps_node_for_successor or (self.is_exchange and not self.leaves_before_successor)
 
     @property
     def stops_etcd(self) -> bool:
@@ -192,7 +198,7 @@ class ReplaceDecision:
     @property
     def other_node_names(self) -> set[str]:
         """The nodes that cannot be the successor."""
-        members = self.members if self._overlaps_with_successor else self.remaining_members
+        members = (*self.members, self.target) if self._overlaps_with_successor else self.remaining_members
         return {*(member.name for member in members), *self.platform.unrelated_nodes}
 
     @property
@@ -302,6 +308,8 @@ class Replacement:
     backup: BackupDecision | None = None
     accept: tuple[AcceptableRisk, ...] = ()
     no_backup_reason: str = ""  # if set, it asks to go on without one, instead of waiting for one
+    outage: Outage | None = None
+    paused_pools: tuple[str, ...] = ()  # the machine config pools to pause meanwhile
 
     @property
     def overrides(self) -> Any:

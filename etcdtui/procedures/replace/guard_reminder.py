@@ -11,6 +11,9 @@ from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.quorum_guard import (
+    is_guard_needed_now,
+)
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
@@ -23,6 +26,7 @@ from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.replace.decision import Replacement
 from etcdtui.procedures.replace.steps.operator_steps import (
     GUARD_OFF_KEY,
+    GUARD_ON_FIRST_KEY,
     GUARD_ON_KEY,
     make_enable_guard_step,
 )
@@ -90,7 +94,7 @@ def describe_missing_members(reminder: GuardReminder, view: ClusterView) -> str:
     health = assess_cluster(view).health
     # The number of nodes is not enough, because the user deletes those that are off before rebuilding them.
     expected_voters = max(health.expected_members, reminder.awaited_voters)
-    if not 0 < health.quorum.voters < expected_voters:
+    if not 0 < health.quorum.voters < expected_voters or is_guard_needed_now(view):
         return ""
     return (
         f"Only {health.quorum.voters} of {expected_voters} members are voting. "
@@ -100,11 +104,13 @@ def describe_missing_members(reminder: GuardReminder, view: ClusterView) -> str:
 
 
 def is_reminder_due(reminder: GuardReminder, view: ClusterView) -> bool:
-    """Return whether to prompt unasked. A guard that is off on purpose stays off until all members vote."""
+    """Return whether to prompt unasked. A guard that is off on purpose stays off while that helps."""
     if reminder.run and not reminder.awaited_voters:
         return True
     if not reminder.run and list_known_locks(view):  # that run may still need it off
         return False
+    if is_guard_needed_now(view):
+        return True
     health = assess_cluster(view).health
     expected_voters = max(health.expected_members, reminder.awaited_voters)
     return health.all_voters_healthy and health.quorum.voters >= expected_voters
@@ -205,7 +211,7 @@ def _has_enabled_guard_since(run: RunRecord, since: float) -> bool:
 
 def _is_guard_enabled_entry(entry: JournalEntry) -> bool:
     done = entry.get_text("state") == StepState.DONE.value
-    return entry.kind == "state" and entry.step == GUARD_ON_KEY and done
+    return entry.kind == "state" and entry.step in (GUARD_ON_KEY, GUARD_ON_FIRST_KEY) and done
 
 
 def plan_enable_guard(reminder: GuardReminder, *, procedure_id: str) -> Procedure:

@@ -171,7 +171,7 @@ def check_replacement_exists(context: StepContext, decision: ReplaceDecision) ->
 def check_machine_count(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that the Machine that is still to be created would not be one too many."""
     machines = _list_live_machines(context.get_api_client())
-    if decision.is_exchange:  # the old one stays until its successor votes
+    if decision.is_exchange or decision.keeps_node_for_successor:  # the old one goes later
         machines = [machine for machine in machines if machine.uid != decision.platform.machine_uid]
     planned_count = _count_planned_machines(decision, context)
     if len(machines) < planned_count:

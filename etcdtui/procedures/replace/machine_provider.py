@@ -40,6 +40,8 @@ class MachineProvider(HostProvider):
             )
         if platform.may_leave_host_running:
             return f"may keep running after its failed Machine is deleted; {successor}"
+        if platform.machine and self._decision.keeps_node_for_successor:
+            return f"{successor}, then this one is deleted"
         return f"deleted, {successor}" if platform.machine else successor
 
     def make_retire_steps(self) -> Iterator[Step]:

@@ -48,6 +48,7 @@ def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
         ),
         ("Done", ", ".join(first.platform.done) if len(decisions) == 1 else ""),
         ("Quorum", _summarize_quorum(view, decisions)),
+        ("Update", _summarize_update(replacement)),
         ("Size", _summarize_size(view, first)),
         *summarise_risks(replacement.accept),
         ("Host", _summarize_host(first)),
@@ -56,6 +57,12 @@ def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
         ("Backup", _summarize_backup(view, replacement)),
     )
     return tuple((label, text) for label, text in lines if text)
+
+
+def _summarize_update(replacement: Replacement) -> str:
+    if not replacement.paused_pools:
+        return ""
+    return f"the {join_with_and(replacement.paused_pools)} pool is paused until the end, so no voter reboots"
 
 
 def _summarize_host(decision: ReplaceDecision) -> str:
@@ -128,12 +135,6 @@ def _summarize_cause(view: ClusterView, decision: ReplaceDecision) -> str:
     return _CAUSE_SUMMARIES.get(decision.case, decision.case.value)
 
 
-def _restarts_without_spare_voter(decisions: Sequence[ReplaceDecision]) -> bool:
-    """Without the guard, the operator restarts the members for every deleted or new Node."""
-    changes_nodes = any(d.gets_new_node or d.platform.blocking_nodes for d in decisions)
-    return changes_nodes and count_node_members(decisions[-1].remaining_members) <= 2
-
-
 def _summarize_quorum(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
     decision, final_voter_count = decisions[0], decisions[-1].final_voter_count
     if decision.is_exchange:
@@ -143,8 +144,6 @@ def _summarize_quorum(view: ClusterView, decisions: Sequence[ReplaceDecision]) -
         quorum = checks.describe_quorum_after_removal(view, decision.target.id)
     else:
         quorum = f"{format_count(len(decision.members), 'voter')} now, {final_voter_count} after"
-    if _restarts_without_spare_voter(decisions):
-        return f"{quorum}; restarts may pause the API"
     return quorum if decision.is_removal_only else f"{quorum}; later, all restart in turn"
 
 
@@ -197,5 +196,7 @@ def _describe_method(decision: ReplaceDecision) -> str:
     who_adds = (
         "The etcd operator adds the new member." if platform.operator else "etcdtui adds the new member."
     )
+    if decision.keeps_node_for_successor:
+        who_adds += " The old Node stays until the new one is Ready, because it holds a rollout back."
     version = f" OpenShift {platform.version}." if platform.version else ""
     return f"{machine_text} {who_adds}{version}"

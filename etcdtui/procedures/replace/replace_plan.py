@@ -52,6 +52,7 @@ from etcdtui.procedures.replace.decision import (
 )
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.procedures.replace.member_decision import build_decision
+from etcdtui.procedures.replace.outage import forecast_outage, get_planned_outage, should_keep_node
 from etcdtui.procedures.replace.reasons import (
     build_summary,
     describe_possible_successor,
@@ -60,7 +61,7 @@ from etcdtui.procedures.replace.reasons import (
 )
 from etcdtui.procedures.replace.sole_backup import list_discarded_hosts
 from etcdtui.procedures.replace.step_order import list_steps
-from etcdtui.procedures.replace.steps import node_steps
+from etcdtui.procedures.replace.steps import node_steps, pool_steps
 from etcdtui.procedures.replace.steps.backup_steps import (
     describe_endangered_backup,
     may_continue_without_backup,
@@ -137,6 +138,8 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     first = build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
     decisions = _include_other_lost_machines(context, decisions)
+    if should_keep_node(view, decisions):
+        decisions = (replace(decisions[0], keeps_node_for_successor=True),)
     leaving_hosts = [view.resolve_host_name(host) for host in list_discarded_hosts(decisions)]
     backup_decision, backup_refusal = _plan_backup(view, cluster, procedure_id, now, leaving_hosts)
     obstacles = [] if first.is_removal_only else make_risk_intent(first).list_obstacles(view)
@@ -154,7 +157,15 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     no_backup_reason = ""
     if backup_refusal and may_continue_without_backup(view, backup_refusal):
         no_backup_reason = backup_refusal.message
-    replacement = Replacement(decisions, backup_decision, risks, no_backup_reason)
+    forecast = forecast_outage(view, decisions)
+    replacement = Replacement(
+        decisions,
+        backup_decision,
+        (*risks, *(forecast.risks if forecast else ())),
+        no_backup_reason,
+        forecast.outage if forecast else None,
+        pool_steps.list_pools_to_pause(view, decisions),
+    )
     procedure = build(procedure_id, view.name, replacement, reasons)
     for decision in decisions:
         server = request.further_servers.get(decision.target.name, request.server)
@@ -466,6 +477,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         decision,
         tuple(steps),
         reasons,
+        outage=get_planned_outage(decision),
         conditions=make_conditions(decision, steps),
         retired_hosts=tuple(
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE

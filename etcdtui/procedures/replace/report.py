@@ -27,6 +27,7 @@ from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.machine_checks import OTHER_MACHINE_FACT
+from etcdtui.procedures.replace.steps import pool_steps
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, build_secret_deletion_command
 from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
 from etcdtui.procedures.replace.steps.stop_etcd import apply_recorded_move
@@ -51,7 +52,10 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                 True,
                 f"{old_labels[0]} was removed. {_describe_cluster_health(context)}",
                 build_open_item_facts(
-                    context.view(), *_list_shared_host_warnings(context), *_advise_on_kept_secrets(decisions)
+                    context.view(),
+                    *_list_shared_host_warnings(context),
+                    *_advise_on_kept_secrets(decisions),
+                    *pool_steps.list_remaining_tasks(context.view()),
                 ),
             )
         new_members = [row.member for row in list_new_members(decisions[0], context.view())]
@@ -63,6 +67,7 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
             build_open_item_facts(
                 context.view(),
                 *_list_shared_host_warnings(context),
+                *pool_steps.list_remaining_tasks(context.view()),
                 *(
                     f"Make sure that the old host of {decision.name} is off. Its Machine had failed."
                     for decision in decisions

@@ -21,15 +21,18 @@ from etcdtui.procedures.replace.decision import (
     Replacement,
     ReplacementCase,
 )
+from etcdtui.procedures.replace.outage import has_spare_vote, list_deleted_nodes
 from etcdtui.procedures.replace.providers import get_provider
 from etcdtui.procedures.replace.report import make_report_step
 from etcdtui.procedures.replace.sole_backup import add_backup_risks
 from etcdtui.procedures.replace.steps import (
     backup_steps,
+    guard_steps,
     join_steps,
     machine_steps,
     node_steps,
     operator_steps,
+    pool_steps,
     rejoin_steps,
 )
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE
@@ -57,11 +60,14 @@ _ROUTINE_EFFECTS = (
 def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> list[Step]:
     decisions = replacement.members
     first, last = decisions[0], decisions[-1]
-    steps = [
-        _make_quorum_check_step(first),
+    steps = [_make_quorum_check_step(first)]
+    if first.platform.keeps_guard and first.platform.enables_guard:
+        steps.append(guard_steps.make_early_enable_step(first))
+    steps += (
         *backup_steps.make_backup_steps(procedure_id, cluster, replacement),
         *map(make_accept_risk_step, replacement.accept),
-    ]
+        *map(pool_steps.make_pause_step, replacement.paused_pools),
+    )
     for decision in decisions:
         steps += _label_steps_for_member(
             decision, get_provider(decision).make_prepare_steps(), PREPARATION_PHASE
@@ -78,11 +84,15 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     deleted_secrets = {name for decision in decisions for name in decision.platform.secrets}
     steps += rejoin_steps.make_health_steps(last, deleted_secrets)
     steps += node_steps.make_static_pods_steps(decisions)
+    steps += map(pool_steps.make_resume_step, replacement.paused_pools)
     steps.append(make_report_step(decisions))
     steps = [add_backup_risks(step, replacement) for step in steps]
     if first.merges_questions:
         steps = _cover_routine_gates(decisions, steps)
-    if not any(step.key == operator_steps.GUARD_ON_KEY and step.phase == FINAL_PHASE for step in steps):
+    turns_guard_on = any(
+        step.key == operator_steps.GUARD_ON_KEY and step.phase == FINAL_PHASE for step in steps
+    )
+    if first.platform.keeps_guard or not turns_guard_on:
         return [replace(step, phase="Verify health") if step.phase == FINAL_PHASE else step for step in steps]
     return steps
 
@@ -91,6 +101,8 @@ def _cover_routine_gates(decisions: Sequence[ReplaceDecision], steps: Sequence[S
     """Let the plan confirm the steps that lose nothing and only follow from the member's removal."""
     selector, with_learner = StepSelector(steps), [d.target for d in decisions if d.learner]
     keys = selector.select(_ROUTINE_EFFECTS) | selector.narrow_to(*with_learner).select(Effect.ADDS_MEMBER)
+    if decisions[0].platform.keeps_guard:  # the plan did not expect to turn it off
+        keys -= {operator_steps.GUARD_OFF_KEY}
     covered = [step.key for step in steps if step.key in keys and step.gate.kind is GateKind.CONFIRM]
     # Without a typed name, a single Enter must not start a rollout that can interrupt the API.
     removals = selector.select(Effect.REMOVES_MEMBER)
@@ -124,10 +136,10 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
     if first.case is ReplacementCase.UNSTARTED:  # before the operator can add it again
         yield from node_steps.make_blocking_node_steps(first)
     for decision in decisions:
-        steps = _make_removal_steps(decision, disables_guard=decision is first and first.platform.guard)
+        steps = _make_removal_steps(decision, _make_guard_steps(decisions) if decision is first else ())
         yield from _label_steps_for_member(decision, steps, REMOVAL_PHASE)
     # Delete all old nodes before adding any member, whose rollout would otherwise wait for the next old node.
-    for decision in decisions:
+    for decision in (decision for decision in decisions if not decision.keeps_node_for_successor):
         yield from _label_steps_for_member(
             decision, node_steps.make_early_node_deletion_steps(decision), NODE_DELETION_PHASE
         )
@@ -141,13 +153,33 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
         )
         for (make_steps, phase), decision in product(stages, decisions):
             yield from _label_steps_for_member(decision, make_steps(decision), phase)
+    elif first.keeps_node_for_successor:
+        steps = (
+            *_make_host_steps(first),
+            *node_steps.make_early_node_deletion_steps(first),
+            *_make_retirement_steps(first),
+            *_make_member_steps(first),
+        )
+        yield from _label_steps_for_member(first, steps, "")
     else:
         for decision in decisions:
             rejoining = (*_make_retirement_steps(decision), *_make_addition_steps(decision))
             yield from _label_steps_for_member(decision, rejoining, ADDITION_PHASE)
-    if first.platform.guard or first.platform.enables_guard:
+    if first.platform.keeps_guard:
+        yield operator_steps.make_enable_guard_step(first.platform.overrides)
+    elif first.platform.guard or first.platform.enables_guard:
         step = operator_steps.make_enable_guard_step(first.platform.overrides)
         yield replace(step, skip_if=_check_too_few_voters) if decisions[-1].missing_voter_count else step
+
+
+def _make_guard_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[Step]:
+    """Prepare the quorum guard for the first change that makes the operator roll out."""
+    first = decisions[0]
+    causes_revision = first.has_member or list_deleted_nodes(decisions)
+    if first.platform.guard:
+        yield operator_steps.make_disable_guard_step()
+    elif first.platform.keeps_guard and causes_revision and not has_spare_vote(decisions):
+        yield guard_steps.make_hold_step()
 
 
 def _check_too_few_voters(context: StepContext) -> CheckResult:
@@ -185,7 +217,7 @@ def _make_exchange_steps(decision: ReplaceDecision) -> Iterator[Step]:
         yield from _make_addition_steps(decision)
 
 
-def _make_removal_steps(decision: ReplaceDecision, *, disables_guard: bool) -> Iterator[Step]:
+def _make_removal_steps(decision: ReplaceDecision, guard_preparation: Iterable[Step]) -> Iterator[Step]:
     if decision.has_member:
         yield _make_verify_down_step(decision)
     if decision.platform.needs_power_off:
@@ -194,8 +226,7 @@ def _make_removal_steps(decision: ReplaceDecision, *, disables_guard: bool) -> I
         yield from make_stop_steps(decision)
     if decision.has_stopped_pod:
         yield make_leftover_data_step(decision)
-    if disables_guard:
-        yield operator_steps.make_disable_guard_step()
+    yield from guard_preparation
     if decision.has_member:
         yield _make_remove_member_step(decision)
 
@@ -238,6 +269,8 @@ def _make_host_steps(decision: ReplaceDecision) -> Iterator[Step]:
 
 
 def _make_member_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    if decision.platform.keeps_guard and not decision.together and not has_spare_vote([decision]):
+        yield from guard_steps.make_fallback_steps(decision)
     if decision.platform.operator:
         yield rejoin_steps.make_scale_up_step(decision)
     else:

@@ -40,7 +40,7 @@ from etcdtui.openshift.machine_api import (
 )
 from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.openshift.operator_activity import parse_creation_time
-from etcdtui.openshift.operators import build_secret_path, list_node_secret_names
+from etcdtui.openshift.operators import build_secret_path, list_node_secret_names, parse_rollout
 from etcdtui.openshift.releases import get_release_features
 from etcdtui.procedures.engine.procedure import KubernetesApi
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
@@ -174,15 +174,17 @@ def _decide_with_operator(
     # The features of an unknown release are None and count as present: an unnecessary step does no harm.
     features = get_release_features(release)
     is_guard_off = quorum_guard.is_disabled(etcd)
-    needs_guard_off = (
+    meets_guard = (
         features.has_quorum_guard is not False and inventory.needs_successor and not inventory.is_exchange
     )
+    needs_guard_off = meets_guard and _is_guard_in_the_way(etcd, inventory)
     secrets = _fetch_old_secret_uids(api, inventory) if features.needs_secret_deletion is not False else {}
     unrelated_nodes = [host.node for host in inventory.unrelated if host.node]
     platform = PlatformDecision(
         operator=True,
         version=release,
         guard=needs_guard_off and not is_guard_off,
+        keeps_guard=meets_guard and not needs_guard_off,
         enables_guard=is_guard_off,
         overrides=quorum_guard.get_overrides(etcd),
         secrets=secrets,
@@ -220,6 +222,15 @@ def _decide_with_operator(
     if platform.node_uid:
         _dry_run_deletion(api, f"{NODES_PATH}/{inventory.name}")
     return platform
+
+
+def _is_guard_in_the_way(etcd: Mapping[str, Any], inventory: NodeInventory) -> bool:
+    """Only a new Node lifts the quorum guard, and a cluster of fewer than three never settles with it."""
+    others = (member for member in inventory.control_plane.members if member.id != inventory.target.id)
+    if count_node_members(others) + 1 < USUAL_NODE_COUNT:
+        return True
+    is_new = any(node.name == inventory.name and not node.current for node in parse_rollout(etcd).nodes)
+    return inventory.keeps_host and not is_new
 
 
 def _list_done_work(inventory: NodeInventory, is_guard_off: bool, *, retire: bool) -> tuple[str, ...]:

@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from etcdtui.model.cluster.operators.quorum_guard import (
+    is_guard_needed_now,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, describe_unknown
 from etcdtui.monitoring.readiness import is_startup_finished
@@ -94,7 +97,7 @@ class QuorumGuardPrompts:
             if not user_requested:
                 return
         messages = ["Until it is back on, a rollout can break quorum."]
-        if reminder.awaited_voters and self._postponed_reminder is None:
+        if reminder.awaited_voters and self._postponed_reminder is None and not is_guard_needed_now(view):
             messages.insert(0, "All members are voting now.")
         elif warning := describe_missing_members(reminder, view):
             messages = [f"Members are still missing. {warning}"]

@@ -9,26 +9,29 @@ deleted go unnoticed until their rollout starts. Before OpenShift 4.8, a failed 
 
 from __future__ import annotations
 
-import json
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from etcdtui.advice_text import Advice, ShellCommand, lower_first, upper_first
+from etcdtui.advice_text import Advice, ShellCommand, upper_first
 from etcdtui.guidance.hints import HintStyle, cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.operators.degraded_conditions import (
-    GUARD_REFUSAL,
     RESTART_OPERATOR_COMMAND,
     get_meaning,
     list_degraded,
 )
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds
-from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, OperatorCondition, OperatorReport
-from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
+from etcdtui.model.cluster.operators.quorum_guard import (
+    GUARD_OFF_COMMAND,
+    advise_enabling_quorum_guard,
+    find_blocked_node,
+    is_guard_blocking,
+)
+from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import (
     ETCDCTL_MAX_AGE_SECONDS,
@@ -42,13 +45,6 @@ NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
 ROLLOUT_OVERDUE_SECONDS = 3600.0  # one takes about ten minutes, and several may follow each other
 INSTALLER_OVERDUE_SECONDS = 1800.0  # by then, the operator has tried about ten times
 _FIX_ERROR_FIRST = "fix the error that the operator reports"
-_GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {QUORUM_GUARD_OVERRIDE: True}}})
-GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
-# This is the documented command. It removes all overrides, because even an empty set blocks OpenShift
-# updates.
-GUARD_ON_COMMAND = (
-    """oc patch etcd/cluster --type=merge -p '{"spec": {"unsupportedConfigOverrides": null}}'"""
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,19 +115,6 @@ def is_rollout_due(view: ClusterView) -> bool | Unknown:
     return next(iter(list_unknown(*sources)), False)
 
 
-def is_guard_blocking(report: OperatorReport, health: ClusterHealth) -> bool:
-    """Return whether the operator refuses a revision while the quorum guard is on and no failure is
-    tolerated.
-    """
-    refuses = any(map(_is_refusal_of_guard, list_degraded(report.conditions)))
-    is_guard_off = isinstance(report, EtcdOperatorFacts) and report.quorum_guard_off
-    return refuses and not is_guard_off and not health.quorum.fault_tolerance
-
-
-def _is_refusal_of_guard(condition: OperatorCondition) -> bool:
-    return get_meaning(condition) is GUARD_REFUSAL or condition.type == "RevisionControllerDegraded"
-
-
 def format_node_deletion_command(name: str) -> str:
     """Its Machine is left to a plan: on bare metal, deleting that erases the disks and frees the server."""
     return f"oc delete node {shlex.quote(sanitize(name, 253))}"
@@ -158,8 +141,13 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
             f"Bring {node_name} back, or replace its member", replace_key, ": it still counts toward quorum."
         )
     command = format_node_deletion_command(name)
+    caution = ""
+    if not assess_cluster_health(view).quorum.fault_tolerance:
+        caution = "Without that Node, the rollout restarts the last voters, which takes the API down."
     return Advice(
-        f"If you are rebuilding {node_name}, keep it off and delete it:", ShellCommand(command, is_held=True)
+        caution,
+        f"If you are rebuilding {node_name}, keep it off and delete it:",
+        ShellCommand(command, is_held=True),
     )
 
 
@@ -197,6 +185,8 @@ def describe_overdue_rollout(view: ClusterView) -> OpenItem | None:
         return None
     state = f"the rollout has not started after {format_duration(seconds)}"
     if is_guard_blocking(facts, assess_cluster_health(view)):
+        if find_blocked_node(view) is None and not find_restore_pods(view):
+            return None  # it holds the rollout back until the missing voter is there
         return OpenItem(
             state,
             make_manual_step(
@@ -284,16 +274,6 @@ def _list_operator_items(view: ClusterView) -> Iterator[OpenItem]:
             "the quorum guard is off",
             advise_enabling_quorum_guard(view, assess_cluster_health(view)),
         )
-
-
-def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> NextStep:
-    instruction = view.hints.format_instruction(
-        WriteKey.QUORUM_GUARD, "turn the quorum guard on", view.read_only
-    )
-    if health.expected_members or not all(row.is_voting for row in health.members):
-        count = health.expected_members or len(health.members)
-        instruction = Advice(f"When all {count} members are voting,", lower_first(instruction))
-    return NextStep(NextStepKind.GUARD, instruction, command=view.hints.format_command(WriteKey.QUORUM_GUARD))
 
 
 def format_redeployment_command(pod: str) -> str:

@@ -6,6 +6,11 @@ from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.quorum_guard import (
+    EXPECTED_REFUSAL_NOTE,
+    is_guard_blocking,
+)
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.cluster_checks import describe_api_wait
@@ -110,7 +115,12 @@ def _check_csr_pending_or_node_ready(context: StepContext, decision: ReplaceDeci
     if ready.allowed or not decision.platform.operator:
         return ready
     pending = csr_steps.make_pending_request_check(decision)(context)
-    return pending if pending.allowed else machine_checks.add_machine_progress(context, decision, ready)
+    if pending.allowed:
+        return pending
+    result, view = machine_checks.add_machine_progress(context, decision, ready), context.view()
+    if is_guard_blocking(view.platform.seen_etcd_operator, assess_cluster(view).health):
+        return replace(result, reason=Advice(result.reason, EXPECTED_REFUSAL_NOTE))
+    return result
 
 
 @deferred
@@ -119,7 +129,8 @@ def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckR
     view = context.view()
     state = _check_new_node(decision, context)
     nodes = view.platform.nodes
-    if not state.allowed or isinstance(nodes, Unknown) or decision.platform.node_uid is None:
+    is_deleted_later = decision.platform.node_uid is None or decision.keeps_node_for_successor
+    if not state.allowed or isinstance(nodes, Unknown) or is_deleted_later:
         return state
     # The old host may have registered its node again before it was powered off.
     other_names = [node.name for node in nodes if node.name != decision.target.name]

@@ -43,7 +43,7 @@ def make_delete_machine_step(decision: ReplaceDecision) -> Step:
         if decision.platform.rebuild is MachineReplacement.MACHINE_SET
         else "A later step creates a new one."
     )
-    if decision.platform.existing_host:
+    if decision.platform.existing_host or decision.keeps_node_for_successor:
         what_follows = "Its successor already exists."
     elif not decision.needs_successor:
         what_follows = "The control plane is complete without it."

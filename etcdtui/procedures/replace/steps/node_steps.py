@@ -55,14 +55,13 @@ _OTHER_OPERATORS = tuple(name for name in CONTROL_PLANE_OPERATORS if name != "et
 def make_early_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build the step that deletes the old Node, unless there is none to delete.
 
-    As documented, it comes after the member's removal, and before the secrets and the rebuild.
+    It comes after the member's removal, and before the secrets.
     """
     if not decision.platform.node_uid:
         return ()
-    explanation = (
-        "Every rollout waits for it, and a new host cannot take it over. The operator may then restart the "
-        "other members one by one, which can interrupt the API for a short time."
-    )
+    explanation = "Every rollout waits for it, and a new host cannot take it over."
+    if decision.keeps_node_for_successor:
+        explanation = "It has held the rollout back, which now goes to the new node before the voters."
     return (_make_node_deletion_step(decision, explanation),)
 
 

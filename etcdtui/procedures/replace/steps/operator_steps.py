@@ -42,6 +42,7 @@ from etcdtui.text import format_count, join_with_and, sanitize
 
 GUARD_OFF_KEY = "guard off"
 GUARD_ON_KEY = "guard on"
+GUARD_ON_FIRST_KEY = "guard on first"  # somebody else had turned it off
 NEW_MEMBER_PHASE = "Wait for the new member"
 FINAL_PHASE = "Turn on quorum guard, verify health"
 
@@ -112,6 +113,23 @@ def check_guard_still_off(context: StepContext) -> CheckResult:
         Advice(
             "The quorum guard is on again, and would block the rollout. Turn it off, then try again:",
             ShellCommand(command),
+        ),
+        code=Refusal.STATE_CHANGED,
+    )
+
+
+def check_guard_still_on(context: StepContext) -> CheckResult:
+    """Check that nobody has turned the quorum guard off while this run relies on it."""
+    etcd = context.get_api_client().get(ETCD_PATH)
+    if not quorum_guard.is_disabled(etcd):
+        return CheckResult(True, "The quorum guard is on.")
+    patch = quorum_guard.build_enable_patch(quorum_guard.get_overrides(etcd))
+    return CheckResult(
+        False,
+        Advice(
+            "Somebody has turned the quorum guard off, so the operator would restart the last voters. "
+            "Turn it on, then try again:",
+            ShellCommand(shlex.join(oc_command.build_oc_command("patch", ETCD_PATH, patch))),
         ),
         code=Refusal.STATE_CHANGED,
     )

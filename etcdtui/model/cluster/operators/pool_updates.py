@@ -1,0 +1,43 @@
+"""Finds the machine config pools whose update has yet to reboot a voter. Pure.
+
+The machine-config operator starts the next node as soon as no node of the pool is unavailable. The
+disruption budget of etcd allows one drain however few Nodes there are. So a lost Node holds an update back
+only until it is deleted.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection
+
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.platform import NodeFacts, PoolFacts
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
+
+
+def list_pending_pools(view: ClusterView, ignored: Collection[str] = ()) -> list[PoolFacts]:
+    """Return the pools, paused or not, in which a node other than the ``ignored`` ones may be outdated.
+
+    A pool only counts its nodes, so an ignored node is left out only if it is seen to be in its update.
+    """
+    nodes = get_seen(view.platform.nodes, ())
+    ignored_count = sum(1 for node in nodes if node.update and node.name in ignored)
+    pools = view.platform.seen_pools
+    outdated = [pool for pool in pools if pool.updated < pool.nodes]
+    return outdated if sum(pool.nodes - pool.updated for pool in outdated) > ignored_count else []
+
+
+def list_updating_voters(view: ClusterView) -> list[NodeFacts]:
+    """Return the Nodes of voting members whose update has begun. A pause does not stop those."""
+    names = {row.member.name for row in assess_cluster_health(view).members if row.is_voting}
+    return [node for node in get_seen(view.platform.nodes, ()) if node.update and node.name in names]
+
+
+def build_pause_patch(*, paused: bool) -> dict[str, dict[str, bool]]:
+    return {"spec": {"paused": paused}}
+
+
+def format_pause_command(pool: str, *, paused: bool) -> str:
+    patch = json.dumps(build_pause_patch(paused=paused))
+    return f"oc patch machineconfigpool/{pool} --type=merge -p '{patch}'"

@@ -1,0 +1,138 @@
+"""Predicts whether a replacement restarts a voter that quorum needs. No I/O.
+
+The quorum guard prevents that, but it is not asked while a rollout is open. Such a rollout stays at a Node
+without a voter. Once the last of those is deleted, it goes on to the voters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.outage import OUTAGE_PHRASE, REBOOT_OUTAGE_SECONDS, RESTART_OUTAGE_SECONDS, Outage
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.operators.pool_updates import list_updating_voters
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
+from etcdtui.openshift.machine_placement import has_static_address
+from etcdtui.openshift.releases import get_release_features
+from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, Replacement
+from etcdtui.text import join_with_and, sanitize
+
+_AFTER_REMOVAL = "once the old node is removed"
+
+
+@dataclass(frozen=True, slots=True)
+class Forecast:
+    """``cause`` is set if the replacement itself brings the outage about, which the user has to accept."""
+
+    outage: Outage
+    cause: str = ""
+
+    @property
+    def risks(self) -> tuple[AcceptableRisk, ...]:
+        risk = AcceptableRisk(Refusal.OUTAGE, "Accept the outage", self.cause, OUTAGE_PHRASE)
+        return (risk,) if self.cause else ()
+
+
+def list_remaining_voters(decisions: Sequence[ReplaceDecision]) -> list[str]:
+    return [member.name for member in decisions[-1].remaining_members if not member.learner]
+
+
+def has_spare_vote(decisions: Sequence[ReplaceDecision]) -> bool:
+    """Return whether a voter can restart between the last removal and the first addition."""
+    return len(list_remaining_voters(decisions)) >= USUAL_NODE_COUNT
+
+
+def list_deleted_nodes(decisions: Sequence[ReplaceDecision]) -> set[str]:
+    """Return the names of the Nodes that the plan deletes, itself or with their Machines."""
+    names: set[str] = set()
+    for decision in decisions:
+        platform = decision.platform
+        names.update(platform.blocking_nodes, platform.failed_nodes.values())
+        if platform.node_uid or platform.machine:
+            names.add(decision.target.name)
+    return names
+
+
+def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
+    """Return the outage that the whole plan leads to, or None if there is none."""
+    first, last, voters = decisions[0], decisions[-1], list_remaining_voters(decisions)
+    if not first.platform.operator:
+        return None
+    if (first.needs_successor or first.is_exchange) and last.final_voter_count < USUAL_NODE_COUNT:
+        outage = Outage(2 * last.final_voter_count * RESTART_OUTAGE_SECONDS, "in all, as the voters restart")
+        return Forecast(
+            outage, "The operator restarts each voter, and quorum needs all until there are three."
+        )
+    if first.is_exchange or has_spare_vote(decisions):
+        return None
+    if not first.keeps_node_for_successor and (forecast := forecast_rollout(view, decisions)):
+        return forecast
+    if updating := [node.name for node in list_updating_voters(view) if node.name in voters]:
+        names = join_with_and([sanitize(name, 100) for name in updating])
+        return Forecast(Outage(REBOOT_OUTAGE_SECONDS, f"when the update reboots {names}"))
+    if (installing := view.platform.seen_etcd_operator.installing_node) in voters:
+        return Forecast(
+            Outage(RESTART_OUTAGE_SECONDS, f"when the operator restarts {sanitize(installing, 100)}")
+        )
+    return None
+
+
+def forecast_rollout(
+    view: ClusterView, decisions: Sequence[ReplaceDecision], *, is_guard_doubted: bool = False
+) -> Forecast | None:
+    """Return the outage from a rollout that reaches the last voters once the plan has deleted its Nodes."""
+    first, voters = decisions[0], list_remaining_voters(decisions)
+    operator, deleted = view.platform.seen_etcd_operator, list_deleted_nodes(decisions)
+    others = [node.name for node in get_seen(view.platform.nodes, ()) if node.name not in voters]
+    if any(name not in deleted for name in others):
+        return None
+    if operator.nodes_behind:
+        reason = "An etcd rollout is open, so the quorum guard is not asked."
+    elif get_release_features(first.platform.version).has_quorum_guard is False:
+        reason = "This release has no quorum guard."
+    elif first.platform.guard or (operator.quorum_guard_off and not first.platform.keeps_guard):
+        reason = "The quorum guard is off."
+    elif is_guard_doubted:
+        reason = "The operator does not report that its quorum guard holds."
+    else:
+        return None
+    seconds = len(voters) * RESTART_OUTAGE_SECONDS
+    if not others and not first.has_member:
+        is_running = bool(operator.nodes_behind)
+        return Forecast(Outage(seconds, "in all, as the open rollout goes on")) if is_running else None
+    cause = f"{reason} The operator will restart the last voters"
+    if first.needs_successor and others:
+        cause += ", unless a host with another name registers first"
+    return Forecast(Outage(seconds, _AFTER_REMOVAL), f"{cause}.")
+
+
+def should_keep_node(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> bool:
+    """Return whether the old Node can hold a rollout back until its successor has registered.
+
+    Only a Machine that the plan or somebody else creates is known to come under another name and address.
+    """
+    first, platform = decisions[0], decisions[0].platform
+    if len(decisions) > 1 or first.is_exchange or not first.gets_new_node or has_spare_vote(decisions):
+        return False
+    if platform.rebuild is not MachineReplacement.MACHINE_API or platform.bare_metal:
+        return False
+    if platform.needs_address_binding or has_static_address(platform.successor):
+        return False
+    node = get_seen(view.platform.find_node(first.target.name), None)
+    is_node_kept = bool(platform.node_uid) and node is not None and not (node.ready or node.deleting)
+    is_complete = first.final_voter_count >= USUAL_NODE_COUNT
+    return is_node_kept and is_complete and forecast_rollout(view, decisions) is not None
+
+
+def get_planned_outage(replacement: Replacement) -> Outage | None:
+    """Releases up to 0.8.0 stored none, and kept the quorum guard off while they waited for a host."""
+    first = replacement.members[0]
+    is_guard_off = (first.platform.guard or first.platform.enables_guard) and not first.platform.keeps_guard
+    is_exposed = first.gets_new_node and not first.is_exchange and not has_spare_vote(replacement.members)
+    if replacement.outage is None and is_guard_off and is_exposed:
+        return Outage(2 * RESTART_OUTAGE_SECONDS, _AFTER_REMOVAL)
+    return replacement.outage

@@ -1,0 +1,157 @@
+"""The steps of a replacement that leaves the quorum guard on.
+
+The guard keeps the last voters running until the new host is there, and a new Node lifts it. It is turned off
+only if it then still refuses, as it does for a Node that the operator has not seen leave.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.quorum_guard import GUARD_REPORT_SECONDS, is_guard_blocking
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown, list_unknown
+from etcdtui.procedures.cluster_checks import describe_api_wait
+from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.effects import Effect
+from etcdtui.procedures.engine.procedure import Gate, Goal, LocalWork, Step, StepContext, pass_with_warnings
+from etcdtui.procedures.replace.checks import do_nothing
+from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.steps import operator_steps
+from etcdtui.procedures.replace.steps.operator_steps import GUARD_ON_FIRST_KEY, NEW_MEMBER_PHASE
+from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
+from etcdtui.procedures.states import GateKind
+from etcdtui.text import format_duration
+
+GUARD_HOLDS_KEY: Final = "guard holds"
+GUARD_LIFTS_KEY: Final = "guard lifts"
+_UNREPORTED_FACT: Final = "unreported"
+_WAIT_TIMEOUT = 2 * GUARD_REPORT_SECONDS
+
+
+def make_early_enable_step(decision: ReplaceDecision) -> Step:
+    return replace(
+        operator_steps.make_enable_guard_step(decision.platform.overrides),
+        key=GUARD_ON_FIRST_KEY,
+        explanation="Without it, the operator restarts the last voters before the new host is there.",
+        phase="",
+        undoes="",
+    )
+
+
+def make_hold_step() -> Step:
+    return Step(
+        key=GUARD_HOLDS_KEY,
+        title="Verify that the quorum guard holds",
+        explanation="It stays on, so that the operator restarts no voter before the new host is there.",
+        action=LocalWork(do_nothing),
+        goal=Goal(_check_guard_holds, _WAIT_TIMEOUT),
+        changes=(),
+        skippable=False,
+    )
+
+
+def _check_guard_holds(context: StepContext) -> CheckResult:
+    """The guard may still go by the health that the member had a minute ago."""
+    view = context.view()
+    if isinstance(operator := view.platform.etcd_operator, Unknown):
+        return CheckResult(False, describe_api_wait(operator))
+    if view.platform.seen_etcd_operator.nodes_behind:
+        return CheckResult(True, "A rollout is open, so the guard is not asked.")
+    if _is_refusing(view):
+        return CheckResult(True, "The guard holds. Until the new host is there, the operator is Degraded.")
+    if not _has_waited(context, GUARD_HOLDS_KEY):
+        return CheckResult(False, "Waiting for the etcd operator to report that its quorum guard holds.")
+    result = pass_with_warnings("", "The etcd operator does not report that its quorum guard holds.")
+    return replace(result, facts={**result.facts, _UNREPORTED_FACT: True})
+
+
+def is_guard_doubted(context: StepContext) -> bool:
+    """Return whether this run has waited for the guard's refusal in vain."""
+    return bool(context.get_fact(GUARD_HOLDS_KEY, _UNREPORTED_FACT)) and not _is_refusing(context.view())
+
+
+def make_fallback_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    """Build the steps that turn the guard off if it blocks the new Node, which is Ready by then."""
+    yield Step(
+        key=GUARD_LIFTS_KEY,
+        title="Wait until the operator accepts the node",
+        explanation="A new Node lifts the quorum guard by itself.",
+        phase=NEW_MEMBER_PHASE,
+        action=LocalWork(do_nothing),
+        goal=Goal(_check_outcome_known(decision), _WAIT_TIMEOUT),
+        changes=(),
+        skippable=False,
+    )
+    waited = format_duration(GUARD_REPORT_SECONDS)
+    gate = Gate(
+        GateKind.CONFIRM,
+        prompt="Turn off the quorum guard until the new member votes?",
+        facts=(
+            ("Why", f"the new node has been Ready for {waited}, and the guard still blocks its member"),
+            ("Then", "the operator starts etcd there before it restarts a voter"),
+        ),
+        action="Turn off",
+    )
+    yield replace(
+        operator_steps.make_disable_guard_step(),
+        title="Turn off the quorum guard if it blocks",
+        explanation="This is needed only if the guard still refuses when the new node has been Ready for "
+        f"{waited}. A later step turns it on again.",
+        phase=NEW_MEMBER_PHASE,
+        effects=Effect.STARTS_ROLLOUT,
+        gate=gate,
+        may_need_no_input=True,
+        prechecks=(_check_node_blocked(decision),),
+        already_done=_check_node_accepted(decision),
+    )
+
+
+def _is_refusing(view: ClusterView) -> bool:
+    return is_guard_blocking(view.platform.seen_etcd_operator, assess_cluster(view).health)
+
+
+def _has_waited(context: StepContext, key: str) -> bool:
+    started_at = context.get_step_history(key).reached_at
+    return bool(started_at) and context.now() - started_at >= GUARD_REPORT_SECONDS
+
+
+@deferred
+def _check_node_accepted(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that the guard blocks no Ready Node. If that Node is down again, the guard has to stay on."""
+    view = context.view()
+    if list_new_members(decision, view):
+        return CheckResult(True, "The operator has added the new member.")
+    nodes = view.platform.nodes
+    if isinstance(nodes, Unknown):
+        return refuse_as_unknown(describe_api_wait(nodes))
+    if unknown := list_unknown(view.platform.etcd_operator):
+        return refuse_as_unknown(describe_api_wait(unknown[0]))
+    is_ready = any(node.ready and node.name not in decision.other_node_names for node in nodes)
+    if is_ready and _is_refusing(view):
+        return CheckResult(False, "The quorum guard still refuses. The operator's report can lag by 2 min.")
+    return CheckResult(True, "The quorum guard blocks no new node.")
+
+
+@deferred
+def _check_outcome_known(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    result = _check_node_accepted(decision)(context)
+    if get_check_state(result) is CheckState.BROKEN and _has_waited(context, GUARD_LIFTS_KEY):
+        return pass_with_warnings("", "The quorum guard is blocking the new node.")
+    return result
+
+
+@deferred
+def _check_node_blocked(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    result = _check_node_accepted(decision)(context)
+    if get_check_state(result) is CheckState.UNKNOWN:
+        return result
+    if result.allowed:
+        return CheckResult(False, result.reason, code=Refusal.STATE_CHANGED)
+    return CheckResult(True, "The quorum guard is blocking the new node.")
