@@ -32,6 +32,7 @@ class LabDelays:
     sign: float = 1.0  # for the etcd operator to issue one certificate
     # between the operator's checks of members and nodes; conditions lag by one or two
     report: float = 2.0
+    health: float = 2.0  # for which the quorum guard reuses the members' health; 60 in a real cluster
     renew: float = 2.0  # between two renewals of the operator's Lease
     workload: float = 0.5  # until a new Deployment has its ReplicaSet and pods
     # from the end of an API outage until the operator has its Lease again

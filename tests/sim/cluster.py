@@ -205,6 +205,7 @@ class SimulatedCluster:
             if machines == "set":
                 machine_set.create_machine_set(self.store, "openshift-machine-api", size)
         self._step()
+        self.operators.expire_guard_health()  # what a test arranges first has been so for a while
         self._backdate_objects(hosts[0].booted_at)
 
     def _backdate_objects(self, installed_at):

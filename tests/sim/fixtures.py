@@ -28,7 +28,7 @@ CLUSTER_OPTIONS = (
     "static_addresses",
 )
 # For the option ``delays``, if only the end of a run matters: waiting for the operator costs the most time.
-SHORT_DELAYS = LabDelays(install=4, retry=10, settle=2, sign=2, report=4, renew=26, takeover=30)
+SHORT_DELAYS = LabDelays(install=4, retry=10, settle=2, sign=2, report=4, health=4, renew=26, takeover=30)
 
 
 class Simulations:

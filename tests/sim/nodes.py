@@ -122,7 +122,9 @@ class Nodes:
             self._store.delete(PODS, name)
             return
         quorum, etcd = self._cluster.etcd.find_quorum(host), host.etcd
-        is_ready = quorum is not None and not quorum.state.find_member(etcd.data.member_id).learner
+        # The probe is a read without consensus, which a learner serves once it has caught up
+        # (cluster-etcd-operator, readyz.go, release-4.11 to 4.14, 4.16, 4.19, 4.22 and 5.0).
+        is_ready = quorum is not None and not etcd.is_catching_up
         waiting = "" if etcd.is_running else "CrashLoopBackOff"
         report = (
             pod.manifest.label,

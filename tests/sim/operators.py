@@ -19,7 +19,7 @@ from tests.sim.etcd import EtcdError
 from tests.sim.files import MANIFESTS
 from tests.sim.nodes import find_not_ready_time
 
-REAL_DELAYS = LabDelays(install=30, retry=10, settle=9, sign=20, report=50, renew=26, takeover=170)
+REAL_DELAYS = LabDelays(install=30, retry=10, settle=9, sign=20, report=50, health=60, renew=26, takeover=170)
 FIRST_REVISION = 7
 POD_READY_SECONDS = 20.0
 INSTALLER_ERROR = "failed to copy: timed out waiting for the condition"
@@ -77,6 +77,7 @@ class Operators:
         self.other_conditions = {}  # by cluster operator: "Progressing", or "Degraded" and not available
         self.extra_conditions = []  # of the cluster operator etcd, such as RecentBackup
         self.cannot_list_members = False  # a fault of the etcd operator alone
+        self.is_promotion_delayed = False  # a fault: its requests to promote a learner time out
         self.authority = Authority(cluster.scheduler)
         self.secrets = Secrets(self._store, self.authority)
         clock, now = cluster.scheduler.monotonic, cluster.scheduler.now
@@ -99,6 +100,10 @@ class Operators:
     @guard_blocks_new_nodes.setter
     def guard_blocks_new_nodes(self, value):
         self._etcd.guard_blocks_new_nodes = value
+
+    def expire_guard_health(self):
+        """The guard sees the next change of the members at once, as if that were a minute old."""
+        self._etcd.guard_health.expire()
 
     def issue_certificates(self):
         nodes = [host.node for host in self._cluster.hosts.values()]
@@ -241,6 +246,8 @@ class EtcdClient:
             quorum.remove_member(member.id)
             cluster.etcd.settle()
             cluster.operators.events.append(("remove", member.name))
+        elif cluster.operators.is_promotion_delayed:
+            raise EtcdError("context deadline exceeded")
         else:
             quorum.promote_member(int(body["ID"]))
             cluster.operators.events.append(("promote", quorum.state.find_member(int(body["ID"])).name))

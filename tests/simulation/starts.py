@@ -229,6 +229,7 @@ def _add_surplus_member(world):
     peer_url, client_url = (world.cluster.naming.make_url(BOOTSTRAP_HOST, port) for port in (2380, 2379))
     member = Member(0xAF, "etcd-bootstrap", (peer_url,), (client_url,))
     world.cluster.etcd.quorum.commit(members=(*world.cluster.state.members, member))
+    world.cluster.operators.expire_guard_health()  # the installation has left it
     world.etcdtui.wait(240 * world.size)  # a change of the voters causes a rollout
     return partial(ReplaceRequest, member.id)
 

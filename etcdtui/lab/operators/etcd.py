@@ -72,6 +72,7 @@ class EtcdOperator:
         self._rollout = SimulatedRollout(pods, pace, clock, wall_clock)
         self._signer = CertificateSigner(certificate_secrets, release, pace, clock)
         self._scaling = MemberScaler(etcd, release, clock)
+        self.guard_health = quorum_guard.HealthCache(release, pace, clock)
         self._last_sample: dict[str, ConditionReport] = {}
         self._next_sample_at = 0.0
         # True for the builds of 4.13 and 4.14 from November 2023, which ask the guard during a rollout too
@@ -115,8 +116,9 @@ class EtcdOperator:
         nodes = self._pods.read_nodes()
         before = self._adopt_cached_revision(parse_rollout_status(resource))
         healthy_ids = self._list_healthy_ids(members, nodes)
+        known_members, known_ids = self.guard_health.read(members, healthy_ids)
         refusal = quorum_guard.explain_refusal(
-            self._release, resource["spec"], members, lambda member: member.id in healthy_ids, len(nodes)
+            self._release, resource["spec"], known_members, lambda member: member.id in known_ids, len(nodes)
         )
         inputs = self._collect_inputs(resource["spec"], members, nodes)
         if not members and not self._release.is_at_least("4.21"):
@@ -131,9 +133,10 @@ class EtcdOperator:
         if status.latest != before.latest:
             self._publish_revision(status)
         guard_error = refusal if self._is_guard_asked(status) else ""
-        reports = quorum_guard.report_refusal(self._release, guard_error)
-        reports += self._build_reports(members, healthy_ids, nodes, status)
-        self._write_status(status, self._delay_reports(reports), resource)
+        guard_reports = quorum_guard.report_refusal(self._release, guard_error)
+        reports = guard_reports + self._build_reports(members, healthy_ids, nodes, status)
+        cached_reports = guard_reports if self.guard_health.is_used else []
+        self._write_status(status, self._delay_reports(reports, cached_reports), resource)
         self._signer.step(
             [state.node for state in nodes], rollout_done=status.is_done, is_guard_blocking=bool(guard_error)
         )
@@ -239,17 +242,24 @@ class EtcdOperator:
             conditions.report_error("ClusterMemberControllerDegraded", self._scaling.error),
         ]
 
-    def _delay_reports(self, reports: Sequence[ConditionReport]) -> list[ConditionReport]:
+    def _delay_reports(
+        self, reports: Sequence[ConditionReport], cached_reports: Sequence[ConditionReport]
+    ) -> list[ConditionReport]:
         """Return only the reports that two samples in a row agree on.
 
-        As a result, each report lags by one to two intervals.
+        As a result, each report lags by one to two intervals. For ``cached_reports``, the age of the cache
+        takes the place of the first.
         """
         if self._clock() < self._next_sample_at:
             return []
         self._next_sample_at = self._clock() + self._pace.report
         previous_sample = self._last_sample
         self._last_sample = {report.type: report for report in reports}
-        return [report for report in reports if previous_sample.get(report.type) == report]
+        return [
+            report
+            for report in reports
+            if report in cached_reports or previous_sample.get(report.type) == report
+        ]
 
     def _write_status(
         self, status: RolloutStatus, reports: Sequence[ConditionReport], resource: Document | None = None

@@ -7,13 +7,16 @@ latest revision, as a new Node is. Only release-4.14 as of 20 November 2023 was 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import math
+from collections.abc import Callable, Collection, Sequence
 
 from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_changes import read_field
 from etcdtui.lab.operators.conditions import ConditionReport, report_error
+from etcdtui.lab.operators.environment import Clock
 from etcdtui.lab.releases import LabRelease
+from etcdtui.lab.timing import LabDelays
 
 OVERRIDE_KEY = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
 MIN_HEALTHY_MEMBERS = 3
@@ -23,6 +26,33 @@ _CONDITIONS_BY_CONTROLLER = {
     "TargetConfigController": "TargetConfigControllerDegraded",
     "EtcdCertSignerController": "EtcdCertSignerControllerDegraded",
 }
+
+
+class HealthCache:
+    """The members and their health as the guard knows them, which can be a minute old.
+
+    Source: ``etcdcli/cached_members.go`` and ``starter.go``, release-4.16 to 4.19 and 4.22. Release-4.12 to
+    4.15 have no cache.
+    """
+
+    def __init__(self, release: LabRelease, pace: LabDelays, clock: Clock) -> None:
+        self.is_used = release.is_at_least("4.16")
+        self._pace, self._clock = pace, clock
+        self._health: tuple[Sequence[LabMember], Collection[str]] = ((), ())
+        self._expires_at = -math.inf
+
+    def read(
+        self, members: Sequence[LabMember], healthy_ids: Collection[str]
+    ) -> tuple[Sequence[LabMember], Collection[str]]:
+        """Return the kept members and healthy IDs, or the present ones if those have expired."""
+        if self._clock() >= self._expires_at:
+            self._health = members, healthy_ids
+            if members and self.is_used:  # an error is not kept
+                self._expires_at = self._clock() + self._pace.health
+        return self._health
+
+    def expire(self) -> None:
+        self._expires_at = -math.inf
 
 
 def is_overridden(spec: Document) -> bool:
