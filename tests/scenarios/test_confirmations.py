@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.errors import Unreachable
+from etcdtui.lab.object_store import NODES
 from etcdtui.procedures.engine.procedure import uncover_gates
 from etcdtui.procedures.replace import replace_plan
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
@@ -62,7 +63,7 @@ def test_replacement_of_a_removed_member_asks_once_before_its_first_change(simul
     plan = etcdtui.plan(ReplaceRequest(node=NODE_3))
     first, second, *_ = routine = [key for key in list_changing_keys(plan) if key != "machine old"]
     if is_first_step_done:
-        cluster.set_quorum_guard(off=True)
+        cluster.delete_object(NODES, NODE_3)
     etcdtui.complete(plan, User())
     asked = [key for key in list_confirmations(etcdtui.user) if key in routine]
     assert asked == [second if is_first_step_done else first]

@@ -36,6 +36,7 @@ def list_checked_steps(scenario, plan):
         for step in plan.steps
         if scenario.list_faults(step.key) or (step.prechecks and (step.changes or step.key not in REPORTING))
         if not (is_ovn_manual and step.key.startswith("ovn "))
+        if scenario.list_faults(step.key) or not (step.key == "guard off" and step.may_need_no_input)
     ]
 
 

@@ -60,10 +60,11 @@ def test_member_of_a_lost_machine_is_replaced_with_a_new_machine(simulate):
     cluster, etcdtui = simulate(replace_lost_machine)
     _, user, finished = etcdtui.prepared
     assert list_done_steps(user) == [
-        *("state", "right one", "guard off", "remove", "old node", "secrets"),
+        *("state", "right one", "guard holds", "remove", "old node", "secrets"),
         *("machine old", "machine shown", "machine new"),
         *("host", "csr client", "registers", "csr serving", "node"),
-        *("scale", "csr late", "guard on", "machine gone", "whole", "hash", "static pods", "report"),
+        *("guard lifts", "guard off", "scale", "csr late", "guard on"),
+        *("machine gone", "whole", "hash", "static pods", "report"),
     ]
     assert_replaced(cluster, etcdtui)
     assert [change for change in cluster.changes if change[0] != "API"] == cluster.list_changes("remove")
@@ -244,7 +245,7 @@ def test_plan_shows_the_cause_the_quorum_counts_and_the_machine_and_warns_of_a_r
 
 @pytest.mark.parametrize(("version", "has_guard"), [("4.9.33", False), ("4.10.0", True), ("4.20.1", True)])
 def test_quorum_guard_is_turned_off_only_from_openshift_4_10(simulate, version, has_guard):
-    cluster, etcdtui = simulate(planned(GONE))
+    cluster, etcdtui = simulate(planned(CRASHING))
     cluster.store.patch(CLUSTER_VERSIONS, "version", {"status": {"desired": {"version": version}}})
     plan = etcdtui.plan(REQUEST)
     etcdtui.run(plan, make_user().leave_at("remove", DONE))
@@ -333,7 +334,7 @@ def test_replacement_waits_for_the_api_before_a_write_and_during_a_wait(simulate
     def lose_api():
         set_for_a_while(cluster, cluster.api, "is_unreachable", True, 90)
 
-    user = make_user().at("guard off", RUNNING, lose_api).at("host", VERIFYING, lose_api)
+    user = make_user().at("old node", RUNNING, lose_api).at("host", VERIFYING, lose_api)
     etcdtui.run(etcdtui.prepared, user.leave_at("host", DONE))
     assert "Waiting for the API; no progress is lost." in user.output
     awaited = [
@@ -344,10 +345,10 @@ def test_replacement_waits_for_the_api_before_a_write_and_during_a_wait(simulate
 
 def test_write_to_a_full_database_fails_its_step_instead_of_waiting(simulate):
     cluster, etcdtui = simulate(planned(GONE))
-    cluster.api.errors["patch", "etcds"] = DatabaseFull("etcd is full.")
+    cluster.api.errors["delete", "nodes"] = DatabaseFull("etcd is full.")
     finished = etcdtui.run(etcdtui.prepared, make_user())
     assert finished.ending is Ending.FAILED and "etcd is full" in finished.message
-    assert etcdtui.user.questions[-1].step == "guard off"
+    assert etcdtui.user.questions[-1].step == "old node"
 
 
 def test_replacement_fails_if_the_key_hashes_differ(simulate):
@@ -391,7 +392,7 @@ def test_another_host_queries_etcd_when_ssh_to_the_first_is_lost_after_the_remov
 @parametrize_by_tier("fault", ["refused", "silent"], quick=[0])
 @pytest.mark.parametrize("choice", [UserChoice.STOP, UserChoice.RETRY])
 def test_removal_waits_and_says_why_while_the_host_it_runs_on_is_unreachable(simulate, fault, choice):
-    cluster, etcdtui = simulate(planned(GONE))
+    cluster, etcdtui = simulate(planned(CRASHING))
     host = cluster.hosts[etcdtui.prepared.get_step("remove").host]
     cluster.api.errors["create", "pods/exec"] = Forbidden("The API is no way to the host either.")
     user = make_user().at("guard off", DONE, lambda: setattr(host, "ssh_fault", fault))

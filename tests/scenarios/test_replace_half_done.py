@@ -50,23 +50,23 @@ def turn_guard_off(cluster):
         (
             [force_machine_away],
             "Machine deleted",
-            ["guard off", "remove", "old node", "secrets", "machine new"],
+            ["remove", "old node", "secrets", "machine new"],
         ),
         pytest.param(
             [create_machine],
             "new Machine created",
-            ["guard off", "remove", "old node", "secrets", "machine old"],
+            ["remove", "old node", "secrets", "machine old"],
             marks=CI,
         ),
         (
             [remove_member, turn_guard_off],
-            "member removed, quorum guard off",
+            "member removed",
             ["old node", "secrets", "machine old", "machine new"],
         ),
         pytest.param(
             [remove_member, delete_node, force_machine_away],
             "member removed, Node deleted, Machine deleted",
-            ["guard off", "secrets", "machine new"],
+            ["secrets", "machine new"],
             marks=CI,
         ),
     ],

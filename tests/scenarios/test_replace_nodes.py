@@ -81,7 +81,7 @@ def test_node_is_deleted_once_after_the_member_is_removed_and_before_its_secrets
     simulate, machines
 ):
     keys = list_keys(simulate(planned(GONE), machines=machines)[1].prepared)
-    assert keys[keys.index("guard off") :][:4] == ["guard off", "remove", "old node", "secrets"]
+    assert keys[keys.index("remove") :][:3] == ["remove", "old node", "secrets"]
     assert keys.count("old node") == 1
 
 
@@ -142,7 +142,7 @@ def test_old_node_that_is_ready_again_is_kept_and_the_wait_for_the_new_one_sugge
 
 @pytest.mark.parametrize("machines", ["api", "none"])
 def test_replacement_journaled_by_an_older_version_resumes_with_its_original_steps(simulate, machines):
-    record = record_plan(simulate(planned(GONE), machines=machines)[1].prepared)
+    record = record_plan(simulate(planned(GONE, guard_off=True), machines=machines)[1].prepared)
     del record.parameters["members"][0]["platform"]["node_uid"]
     deletion = next(step for step in record.steps if step.key == "old node")
     steps = [step for step in record.steps if step.key not in ("old node", "static pods")]

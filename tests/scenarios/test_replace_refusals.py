@@ -292,8 +292,8 @@ def run_with_change(simulate, fault, step, change):
 
 @pytest.mark.parametrize("text", CHANGES_AFTER_PLANNING)
 def test_removal_is_refused_if_the_cluster_changed_after_planning(simulate, text):
-    cluster, message = run_with_change(simulate, OFF, "guard off", CHANGES_AFTER_PLANNING[text])
-    assert message.startswith("Stopped before “Remove masternode3 from the member list”") and text in message
+    cluster, message = run_with_change(simulate, OFF, "guard holds", CHANGES_AFTER_PLANNING[text])
+    assert text in message
     risk = "would|could cost|could affect|must not|may have come back|old list|afterwards|Nothing is removed"
     assert re.search(risk, message) and not list_removed_ids(cluster)
 
@@ -353,7 +353,7 @@ def test_replacement_is_refused_while_another_user_holds_the_lock(simulate):
 def test_member_is_not_removed_if_a_different_name_is_typed(simulate):
     cluster, etcdtui = simulate(planned(GONE))
     user = make_user().answers("remove", UserAnswer(UserChoice.PROCEED, NODE_2, "remove"), UserChoice.STOP)
-    assert etcdtui.run(etcdtui.prepared, user).ending is Ending.STOPPED and not list_removed_ids(cluster)
+    assert etcdtui.run(etcdtui.prepared, user).ending is Ending.CANCELLED and not list_removed_ids(cluster)
     assert user.questions[-1].message.startswith(
         "You typed “masternode2”, not “masternode3”. Nothing has run."
     )

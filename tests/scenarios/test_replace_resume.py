@@ -29,10 +29,10 @@ from tests.support.procedures.replacements import (
     planned,
 )
 
-GUARD_OFF = planned(GONE, "guard off")
+GUARD_OFF = planned(GONE, "guard off", guard_off=True)
 TWO_OF_FIVE = "two of five"
 # Numbers of a step's journal lines. Only waits and steps with many checks have late ones.
-EARLY_LINES, LATE_LINES = range(1, 9), range(9, 37)
+EARLY_LINES, LATE_LINES = range(1, 9), range(9, 43)
 
 
 def test_second_replacement_is_refused_while_the_first_is_unfinished(simulate):
@@ -55,7 +55,7 @@ def test_abandoned_run_frees_its_locks_and_leaves_a_reminder_to_turn_the_guard_o
     operations.abandon(interruption, "the machine came back")
     cluster.advance(1)
     assert cluster.is_guard_off and not cluster.lock_holders
-    assert "guard off" not in list_keys(etcdtui.plan(REQUEST)), "the first run has the reminder"
+    assert "guard on first" in list_keys(etcdtui.plan(REQUEST))
     (reminder,) = operations.list_guard_reminders()
     description = reminder.describe(reminder.since + 600)
     assert "has been off for 10 min" in description and "“Replace masternode3 in prod”" in description
@@ -100,7 +100,7 @@ def test_removal_rejected_by_etcd_advises_a_retry_blocks_new_replacements_and_ca
 
 @pytest.mark.parametrize(("left_after", "removed_ids"), [("remove", ["a3"]), ("guard off", [])])
 def test_resumed_run_does_not_repeat_a_removal_by_itself_or_by_hand(simulate, left_after, removed_ids):
-    cluster, etcdtui = simulate(planned(GONE, left_after))
+    cluster, etcdtui = simulate(planned(GONE, left_after, guard_off=True))
     if not removed_ids:
         cluster.remove_member(NODE_3)
         etcdtui.wait(1)

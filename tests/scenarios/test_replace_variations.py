@@ -4,6 +4,7 @@ import pytest
 
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.model.advice.outage import OUTAGE_PHRASE
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.diagnosis.causes import Cause
@@ -11,7 +12,7 @@ from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.jobs.job_follower import CommandOutcome, describe_command_failure
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.replace.steps.csr_steps import list_expected_nodes
-from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import CRASH_LINES, inject
 from tests.sim.fixtures import SHORT_DELAYS
@@ -24,6 +25,7 @@ from tests.support.procedures.replacements import (
     assert_complete,
     assert_replaced,
     get_refusal,
+    list_phrases,
     lose_two_of_five,
     make_user,
     planned,
@@ -34,10 +36,6 @@ CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 
 def read_first_step(etcdtui):
     return assess_cluster(diagnose_members(etcdtui.monitor)).next_steps[0]
-
-
-def list_phrases(user):
-    return [q.gate.phrase for q in user.questions if q.gate and q.gate.kind is GateKind.PHRASE]
 
 
 def lose_two_nodes(cluster, etcdtui):
@@ -57,7 +55,11 @@ def test_machine_set_replaces_two_lost_nodes_in_one_run(simulate, is_node_gone):
     etcdtui.run(plan, user.kill_at("machine old", StepState.DONE))
     resuming_user = make_user()
     assert etcdtui.resume(plan, resuming_user).ending is Ending.DONE
-    assert list_phrases(user) + list_phrases(resuming_user) == ["prod-master-2", "prod-master-1"]
+    assert list_phrases(user) + list_phrases(resuming_user) == [
+        OUTAGE_PHRASE,
+        "prod-master-2",
+        "prod-master-1",
+    ]
     assert len({step.title for step in plan.steps}) == len(plan.steps)
     assert any("prod-master-1 is being deleted" in text for text in resuming_user.awaited)
     assert_complete(cluster)
@@ -152,12 +154,6 @@ def test_first_rollout_is_asked_about_if_somebody_else_has_removed_the_member(si
     assert [question.step for question in user.questions if question.step not in ("take", "backup")] == [
         "secrets"
     ]
-
-
-@CI
-def test_plan_announces_the_outages_of_a_rollout_at_two_voters(simulate):
-    assert "pause the API" in dict(simulate(planned(OFF))[1].prepared.summary)["Quorum"]
-    assert "API" not in dict(simulate(planned(OFF), size=5)[1].prepared.summary)["Quorum"]
 
 
 @CI

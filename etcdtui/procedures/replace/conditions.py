@@ -44,7 +44,7 @@ from etcdtui.procedures.replace.decision import (
     Replacement,
     ReplacementCase,
 )
-from etcdtui.procedures.replace.outage import Forecast, forecast_rollout, has_spare_vote, list_deleted_nodes
+from etcdtui.procedures.replace.outage import Forecast, forecast_deletion, has_spare_vote, list_deleted_nodes
 from etcdtui.procedures.replace.providers import get_provider
 from etcdtui.procedures.replace.steps import node_steps, pool_steps, stop_etcd
 from etcdtui.procedures.replace.steps.backup_steps import has_required_backup
@@ -129,14 +129,15 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
         yield Condition("quorum guard is on", check_guard_still_on, releasing)
     if first.keeps_node_for_successor:
         releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
-    if all(risk.key != Refusal.OUTAGE for risk in replacement.accept):
+    is_accepted = any(risk.key == Refusal.OUTAGE for risk in replacement.accept)
+    if not (is_accepted or first.platform.runs_without_guard):  # otherwise its plan has said so
         yield Condition(
             "no outage", _check_no_outage(decisions), releasing, reconfirm=_make_outage_gate(decisions)
         )
 
 
 def _forecast_own_outage(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
-    forecast = forecast_rollout(context.view(), decisions, is_guard_doubted=is_guard_doubted(context))
+    forecast = forecast_deletion(context.view(), decisions, is_guard_doubted=is_guard_doubted(context))
     return forecast if forecast and forecast.cause else None
 
 

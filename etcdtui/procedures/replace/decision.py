@@ -94,6 +94,11 @@ class PlatformDecision:
     bare_metal: BareMetalDecision | None = None
     warning: str = ""  # a reason not to run it
 
+    @property
+    def runs_without_guard(self) -> bool:
+        """Whether the quorum guard is off until the new member votes."""
+        return (self.guard or self.enables_guard) and not self.keeps_guard
+
 
 @dataclass(frozen=True, slots=True)
 class ReplaceDecision:

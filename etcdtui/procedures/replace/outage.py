@@ -1,7 +1,8 @@
 """Predicts whether a replacement restarts a voter that quorum needs. No I/O.
 
 The quorum guard prevents that, but it is not asked while a rollout is open. Such a rollout stays at a Node
-without a voter. Once the last of those is deleted, it goes on to the voters.
+without a voter, and so does the drain of an update. Once the last of those Nodes is deleted, both go on to
+the voters.
 """
 
 from __future__ import annotations
@@ -69,11 +70,10 @@ def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> 
         )
     if first.is_exchange or has_spare_vote(decisions):
         return None
-    if not first.keeps_node_for_successor and (forecast := forecast_rollout(view, decisions)):
+    if not first.keeps_node_for_successor and (forecast := forecast_deletion(view, decisions)):
         return forecast
-    if updating := [node.name for node in list_updating_voters(view) if node.name in voters]:
-        names = join_with_and([sanitize(name, 100) for name in updating])
-        return Forecast(Outage(REBOOT_OUTAGE_SECONDS, f"when the update reboots {names}"))
+    if names := _name_updating_voters(view):  # its drain may be over, and then no Node holds it back
+        return Forecast(_estimate_reboot(names))
     if (installing := view.platform.seen_etcd_operator.installing_node) in voters:
         return Forecast(
             Outage(RESTART_OUTAGE_SECONDS, f"when the operator restarts {sanitize(installing, 100)}")
@@ -81,15 +81,26 @@ def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> 
     return None
 
 
-def forecast_rollout(
+def _name_updating_voters(view: ClusterView) -> str:
+    return join_with_and([sanitize(node.name, 100) for node in list_updating_voters(view)])
+
+
+def _estimate_reboot(names: str) -> Outage:
+    return Outage(REBOOT_OUTAGE_SECONDS, f"when the update reboots {names}")
+
+
+def forecast_deletion(
     view: ClusterView, decisions: Sequence[ReplaceDecision], *, is_guard_doubted: bool = False
 ) -> Forecast | None:
-    """Return the outage from a rollout that reaches the last voters once the plan has deleted its Nodes."""
+    """Return the outage from whatever reaches the last voters once the plan has deleted its Nodes."""
     first, voters = decisions[0], list_remaining_voters(decisions)
     operator, deleted = view.platform.seen_etcd_operator, list_deleted_nodes(decisions)
     others = [node.name for node in get_seen(view.platform.nodes, ()) if node.name not in voters]
     if any(name not in deleted for name in others):
         return None
+    if others and (names := _name_updating_voters(view)):
+        cause = f"The update of {names} has begun, and only the lost node holds its reboot back."
+        return Forecast(_estimate_reboot(names), cause)
     if operator.nodes_behind:
         reason = "An etcd rollout is open, so the quorum guard is not asked."
     elif get_release_features(first.platform.version).has_quorum_guard is False:
@@ -125,14 +136,13 @@ def should_keep_node(view: ClusterView, decisions: Sequence[ReplaceDecision]) ->
     node = get_seen(view.platform.find_node(first.target.name), None)
     is_node_kept = bool(platform.node_uid) and node is not None and not (node.ready or node.deleting)
     is_complete = first.final_voter_count >= USUAL_NODE_COUNT
-    return is_node_kept and is_complete and forecast_rollout(view, decisions) is not None
+    return is_node_kept and is_complete and forecast_deletion(view, decisions) is not None
 
 
 def get_planned_outage(replacement: Replacement) -> Outage | None:
     """Releases up to 0.8.0 stored none, and kept the quorum guard off while they waited for a host."""
     first = replacement.members[0]
-    is_guard_off = (first.platform.guard or first.platform.enables_guard) and not first.platform.keeps_guard
     is_exposed = first.gets_new_node and not first.is_exchange and not has_spare_vote(replacement.members)
-    if replacement.outage is None and is_guard_off and is_exposed:
+    if replacement.outage is None and first.platform.runs_without_guard and is_exposed:
         return Outage(2 * RESTART_OUTAGE_SECONDS, _AFTER_REMOVAL)
     return replacement.outage

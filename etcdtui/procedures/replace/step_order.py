@@ -154,20 +154,20 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
         for (make_steps, phase), decision in product(stages, decisions):
             yield from _label_steps_for_member(decision, make_steps(decision), phase)
     elif first.keeps_node_for_successor:
-        steps = (
+        reordered = (
             *_make_host_steps(first),
             *node_steps.make_early_node_deletion_steps(first),
             *_make_retirement_steps(first),
             *_make_member_steps(first),
         )
-        yield from _label_steps_for_member(first, steps, "")
+        yield from _label_steps_for_member(first, reordered, "")
     else:
         for decision in decisions:
             rejoining = (*_make_retirement_steps(decision), *_make_addition_steps(decision))
             yield from _label_steps_for_member(decision, rejoining, ADDITION_PHASE)
     if first.platform.keeps_guard:
         yield operator_steps.make_enable_guard_step(first.platform.overrides)
-    elif first.platform.guard or first.platform.enables_guard:
+    elif first.platform.runs_without_guard:
         step = operator_steps.make_enable_guard_step(first.platform.overrides)
         yield replace(step, skip_if=_check_too_few_voters) if decisions[-1].missing_voter_count else step
 

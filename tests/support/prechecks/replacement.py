@@ -2,13 +2,15 @@
 
 from dataclasses import replace
 
-from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, PODS
+from etcdtui.errors import Forbidden
+from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, PODS, POOLS
+from etcdtui.lab.operators.etcd import pretend_rollout
 from etcdtui.model.cluster.probes.probe import HealthResponse
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_2, NODE_3
-from tests.sim.faults import inject
+from tests.sim.faults import inject, lose_node_in_update
 from tests.sim.files import DATA, MANIFESTS, Manifest
 from tests.sim.machines import build_machine
 from tests.support.prechecks.tables import (
@@ -108,6 +110,19 @@ def turn_guard_off(situation):
     situation.cluster.set_quorum_guard(off=True)
 
 
+def open_rollout(situation):
+    situation.cluster.store.update(ETCDS, "cluster", pretend_rollout)
+
+
+def render_configuration(situation):
+    status = {"machineCount": 3, "updatedMachineCount": 0}
+    situation.cluster.store.create(POOLS, {"metadata": {"name": "master"}, "spec": {}, "status": status})
+
+
+def hide_operator(situation):
+    situation.cluster.api.errors["get", "etcds"] = Forbidden("The login has lost this permission.")
+
+
 def remove_hook(situation):
     situation.cluster.store.patch(MACHINES, "prod-master-2", {"spec": {"lifecycleHooks": None}})
 
@@ -136,18 +151,22 @@ REMOVAL = {
     "right one": REMOVAL_BLOCKERS,
     "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host),
 }
-WITH_OPERATOR = REMOVAL | {
-    "guard off": REMOVAL_BLOCKERS,
-    "remove": (*REMOVAL["remove"], turn_guard_on),
-    "secrets": (fail_second_member, swap_cluster),
-}
+WITH_OPERATOR = REMOVAL | {"secrets": (fail_second_member, swap_cluster)}
 LOST_MACHINE = WITH_OPERATOR | {
-    "remove": (*WITH_OPERATOR["remove"], report_node_ready),
-    "old node": (swap_cluster, rejoin_member, update_second_node, fill_second_disk),
+    "remove": (*REMOVAL["remove"], report_node_ready, turn_guard_off, open_rollout, render_configuration),
+    "old node": (swap_cluster, rejoin_member, update_second_node, fill_second_disk, open_rollout),
     "machine old": (swap_cluster, reassign_machine, rejoin_member),
     "machine new": (swap_cluster, add_failed_machine),
 }
+BLOCKED_SUCCESSOR = {
+    **REMOVAL,
+    "pause pool": (swap_cluster,),
+    "guard off": (fail_second_member, hide_operator),
+    "resume pool": (fail_second_member,),
+}
 CRASHING = WITH_OPERATOR | {
+    "guard off": REMOVAL_BLOCKERS,
+    "remove": (*REMOVAL["remove"], turn_guard_on),
     "right one": (*REMOVAL["right one"], delete_images),
     "redeploy": (fail_second_member,),
     "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE, lose_api),
@@ -208,6 +227,13 @@ def replace_lost_machine(cluster, etcdtui):
     return etcdtui.plan(ReplaceRequest(0xA3))
 
 
+def replace_beside_update_and_strict_guard(cluster, etcdtui):
+    cluster.operators.guard_blocks_new_nodes = True
+    lose_node_in_update(cluster, NODE_3)
+    etcdtui.wait(300)
+    return etcdtui.plan(ReplaceRequest(0xA3))
+
+
 def replace_crashing_member(cluster, etcdtui):
     inject(cluster, "wal", NODE_3)
     return etcdtui.plan(ReplaceRequest(0xA3))
@@ -235,6 +261,7 @@ def start_new_member(user, cluster):
 PLAIN_ETCD = {"size": 5, "has_operator": False, "api": False, "host_api": False}
 SCENARIOS = (
     Scenario(replace_lost_machine, LOST_MACHINE, tier="ci"),
+    Scenario(replace_beside_update_and_strict_guard, BLOCKED_SUCCESSOR, tier="ci"),
     Scenario(replace_crashing_member, CRASHING),
     Scenario(exchange_member, EXCHANGE, tier="ci"),
     Scenario(replace_node_without_member_or_machine, WITHOUT_MEMBER, {}, power_off_host, tier="ci"),

@@ -1,10 +1,12 @@
 """The replacement of masternode3 on the simulated cluster: states to start from, and what to check."""
 
 import functools
+from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.object_store import MACHINES
-from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_3
 from tests.sim.faults import inject
@@ -19,13 +21,26 @@ def make_user():
     return User(takes_backup=False)
 
 
+def with_guard_off(plan):
+    """Return the plan of release 0.8.0, which turned the quorum guard off for a lost host too."""
+    members = tuple(
+        replace(
+            member,
+            platform=replace(member.platform, guard=not member.platform.enables_guard, keeps_guard=False),
+        )
+        for member in plan.decision.members
+    )
+    procedure = build(plan.id, plan.cluster, replace(plan.decision, members=members))
+    return prepend_debug_pod_steps(procedure, plan.debug_pods)
+
+
 @functools.cache
-def planned(fault, left_after=""):
+def planned(fault, left_after="", *, guard_off=False):
     """Return a ``prepare`` that plans the replacement, and runs it up to and including ``left_after``."""
 
     def prepare(cluster, etcdtui):
         inject(cluster, fault, NODE_3)
-        plan = etcdtui.plan(REQUEST)
+        plan = with_guard_off(etcdtui.plan(REQUEST)) if guard_off else etcdtui.plan(REQUEST)
         if left_after:
             etcdtui.run(plan, make_user().leave_at(left_after, StepState.DONE))
         return plan
@@ -62,6 +77,11 @@ def list_written(cluster, verb):
     return [change[2] for change in cluster.list_changes("API", verb)]
 
 
+def list_cluster_changes(cluster):
+    """Leave out the backup."""
+    return [*cluster.list_changes("API"), *cluster.list_changes("member")]
+
+
 def assert_replaced(cluster, etcdtui, removed_ids=("a3",), size=3):
     assert list_removed_ids(cluster) == list(removed_ids)
     assert len(cluster.voting_hosts) == len(cluster.state.members) == size
@@ -76,9 +96,24 @@ def distort_views(etcdtui, change):
 
 
 def list_changing_keys(plan):
-    """Leave out the backup and the certificate requests."""
+    """Leave out the backup, and what is done only if needed."""
     steps = plan.steps[list_keys(plan).index("backup") :]
-    return [step.key for step in steps if step.changes and not step.key.startswith("csr")]
+    return [
+        step.key
+        for step in steps
+        if step.changes and not (step.key.startswith("csr") or step.may_need_no_input)
+    ]
+
+
+def watch_quorum(cluster):
+    """Return a list that gains the time of each round without quorum."""
+    times = []
+    cluster.observers.append(lambda: cluster.etcd.quorum or times.append(cluster.now))
+    return times
+
+
+def list_phrases(user):
+    return [q.gate.phrase for q in user.questions if q.gate and q.gate.phrase]
 
 
 def assert_complete(cluster):

@@ -1,0 +1,214 @@
+"""A lost host is replaced with the quorum guard on, and an outage that cannot be avoided is announced."""
+
+import pytest
+
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.lab.object_store import ETCDS, NODES
+from etcdtui.model.advice.outage import OUTAGE_PHRASE
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.open_items import list_open_items
+from etcdtui.model.cluster.operators.quorum_guard import (
+    EXPECTED_REFUSAL_NOTE,
+    GUARD_OFF_COMMAND,
+    GUARD_REPORT_SECONDS,
+)
+from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.openshift.operators import build_redeployment_patch
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.sim.api import CLUSTER_VERSIONS
+from tests.sim.cluster import NODE_3
+from tests.sim.faults import inject
+from tests.simulation.by_hand import approve_requests
+from tests.support.procedures.replacements import (
+    CRASHING,
+    OFF,
+    REQUEST,
+    assert_complete,
+    list_cluster_changes,
+    list_keys,
+    list_phrases,
+    list_written,
+    make_user,
+    planned,
+    watch_quorum,
+)
+
+CI = pytest.mark.tier("ci")
+HOUR = 3600
+
+
+def assess(etcdtui, seconds=10):
+    etcdtui.wait(seconds)
+    return assess_cluster(diagnose_members(etcdtui.monitor))
+
+
+def lose_host_in_rollout(cluster, etcdtui):
+    """The revision is made before the operator notices, and its installer then waits for the lost node."""
+    cluster.store.patch(ETCDS, "cluster", build_redeployment_patch("by-hand"))
+    cluster.advance_until(lambda: not cluster.operators.rollout.is_done)
+    inject(cluster, OFF, NODE_3)
+    cluster.advance_until(lambda: NODE_3 in (cluster.operators.rollout.target or ()))
+    etcdtui.wait(300)
+    return etcdtui.plan(REQUEST)
+
+
+def test_guard_stays_on_and_the_plan_expects_no_outage(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    outage, plan = watch_quorum(cluster), etcdtui.prepared
+    assert plan.outage is None and dict(plan.summary_with_outage)["Outage"] == "none expected"
+    etcdtui.complete(plan, make_user())
+    assert_complete(cluster)
+    assert not outage and "cluster" not in list_written(cluster, "patch")
+    assert any(EXPECTED_REFUSAL_NOTE in text for text in etcdtui.user.awaited)
+
+
+def test_replacement_on_the_same_host_turns_the_guard_off_before_the_removal(simulate):
+    plan = simulate(planned(CRASHING))[1].prepared
+    keys = list_keys(plan)
+    assert keys[keys.index("remove") - 1] == "guard off" and plan.outage is None
+
+
+@CI
+@pytest.mark.parametrize("is_run_open", [True, False])
+def test_nothing_advises_turning_the_guard_off_while_the_host_is_awaited(simulate, is_run_open):
+    cluster, etcdtui = simulate(planned(OFF, "secrets"), machines="none")
+    if not is_run_open:
+        etcdtui.operations.abandon(*etcdtui.operations.list_interrupted_runs(), "The hardware takes a week.")
+    cluster.advance(300)
+    cluster.scheduler.skip(2 * HOUR)
+    assessment = assess(etcdtui, 60)
+    steps = [*assessment.next_steps, *(item.step for item in list_open_items(etcdtui.monitor.view()))]
+    steps += filter(None, (finding.step for finding in assessment.findings))
+    assert not [step for step in steps if GUARD_OFF_COMMAND in step.instruction]
+    assert any(EXPECTED_REFUSAL_NOTE in finding.evidence_text for finding in assessment.findings)
+
+
+@CI
+def test_guard_that_blocks_a_ready_successor_is_turned_off_after_a_question(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.operators.guard_blocks_new_nodes = True
+    outage, times = watch_quorum(cluster), []
+    user = make_user().at("node", StepState.DONE, lambda: times.append(cluster.now))
+    user.at("guard off", StepState.WAITING, lambda: times.append(cluster.now))
+    etcdtui.complete(etcdtui.prepared, user)
+    question = next(question for question in user.questions if question.step == "guard off")
+    assert "has been Ready for 3 min" in dict(question.gate.facts)["Why"]
+    assert times[1] - times[0] >= GUARD_REPORT_SECONDS and not outage
+    assert_complete(cluster)
+
+
+@CI
+def test_guard_stays_on_if_the_blocked_successor_fails_before_the_answer(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.operators.guard_blocks_new_nodes = True
+    etcdtui.run(etcdtui.prepared, make_user().answers("guard off", UserChoice.STOP))
+    inject(cluster, OFF, "masternode4")
+    etcdtui.resume(etcdtui.prepared, make_user().leave_at("guard off", StepState.DONE))
+    assert not cluster.is_guard_off
+
+
+@CI
+def test_guard_that_somebody_turned_off_is_turned_on_first_and_status_agrees(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.set_quorum_guard(off=True)
+    kinds = [step.kind for step in assess(etcdtui, 600).next_steps]
+    assert kinds[0] is NextStepKind.GUARD
+    outage, plan = watch_quorum(cluster), etcdtui.plan(REQUEST)
+    assert list_keys(plan)[:2] == ["state", "guard on first"] and plan.outage is None
+    etcdtui.complete(plan, make_user())
+    assert_complete(cluster)
+    assert not outage
+
+
+def test_status_leaves_the_guard_off_for_a_member_on_a_ready_node(simulate):
+    cluster, etcdtui = simulate(planned(CRASHING))
+    cluster.set_quorum_guard(off=True)
+    assert NextStepKind.GUARD not in [step.kind for step in assess(etcdtui).next_steps]
+
+
+def test_run_stops_before_the_removal_if_somebody_turns_the_guard_off(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    user = make_user().at("remove", StepState.WAITING, lambda: cluster.set_quorum_guard(off=True))
+    finished = etcdtui.run(etcdtui.prepared, user)
+    assert finished.code is Refusal.STATE_CHANGED and "oc patch etcd/cluster" in finished.message
+    assert not list_cluster_changes(cluster)
+
+
+@CI
+def test_old_node_holds_an_open_rollout_back_until_the_new_machine_has_joined(simulate):
+    cluster, etcdtui = simulate(lose_host_in_rollout)
+    outage, keys = watch_quorum(cluster), list_keys(etcdtui.prepared)
+    assert keys.index("node") < keys.index("old node") < keys.index("machine old") < keys.index("scale")
+    assert etcdtui.prepared.outage is None
+    etcdtui.complete(etcdtui.prepared, make_user())
+    assert_complete(cluster)
+    assert not outage and OUTAGE_PHRASE not in list_phrases(etcdtui.user)
+
+
+@CI
+def test_open_rollout_that_cannot_be_held_back_is_announced_and_needs_the_phrase(simulate):
+    cluster, etcdtui = simulate(lose_host_in_rollout, machines="none")
+    plan, outage = etcdtui.prepared, watch_quorum(cluster)
+    assert "for about 7 min once the old node is removed" in dict(plan.summary_with_outage)["Outage"]
+    etcdtui.run(plan, make_user().answers("accept outage", UserChoice.STOP))
+    assert list_phrases(etcdtui.user) == [OUTAGE_PHRASE] and not list_cluster_changes(cluster)
+    etcdtui.run(etcdtui.plan(REQUEST), make_user().leave_at("old node", StepState.DONE))
+    cluster.advance(600)
+    assert outage
+
+
+@CI
+def test_host_that_has_registered_under_another_name_avoids_the_announced_outage(simulate):
+    cluster, etcdtui = simulate(lose_host_in_rollout, machines="none")
+    assert "a host with another name registers first" in dict(etcdtui.prepared.summary)["Risk"]
+    cluster.build_host(4)
+    cluster.advance_until(lambda: approve_requests(cluster) or cluster.store.find(NODES, "masternode4"))
+    etcdtui.wait(120)
+    outage, plan = watch_quorum(cluster), etcdtui.plan(REQUEST)
+    assert plan.outage is None
+    etcdtui.complete(plan, make_user())
+    assert_complete(cluster)
+    assert not outage
+
+
+@CI
+def test_rollout_that_opens_after_the_plan_is_asked_about_before_the_removal(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.set_quorum_guard(off=True)
+    cluster.store.patch(ETCDS, "cluster", build_redeployment_patch("by-hand"))
+    cluster.advance_until(lambda: not cluster.operators.rollout.is_done)
+    cluster.set_quorum_guard(off=False)
+    etcdtui.run(etcdtui.prepared, make_user().leave_at("secrets", StepState.DONE))
+    assert list_phrases(etcdtui.user) == [OUTAGE_PHRASE, NODE_3]
+
+
+@CI
+def test_guard_that_never_reports_a_refusal_is_not_relied_on(simulate):
+    """Early builds of 4.10 have no guard."""
+    cluster, etcdtui = simulate(release="4.5")
+    cluster.store.patch(CLUSTER_VERSIONS, "version", {"status": {"desired": {"version": "4.10.3"}}})
+    inject(cluster, OFF, NODE_3)
+    etcdtui.wait(200)
+    etcdtui.run(etcdtui.plan(REQUEST), make_user().answers("remove", UserChoice.STOP))
+    assert list_phrases(etcdtui.user) == [OUTAGE_PHRASE] and not list_cluster_changes(cluster)
+
+
+@CI
+def test_run_of_release_0_8_with_the_guard_off_states_its_outage_and_ends_with_the_guard_on(simulate):
+    cluster, etcdtui = simulate(planned(OFF, "remove", guard_off=True))
+    assert cluster.is_guard_off and etcdtui.prepared.outage
+    assert etcdtui.resume(etcdtui.prepared, make_user()).ending is Ending.DONE
+    assert_complete(cluster)
+
+
+@CI
+def test_second_voter_of_a_cluster_with_one_needs_the_phrase(simulate):
+    cluster, etcdtui = simulate()
+    for name in ("masternode2", NODE_3):
+        cluster.remove_member(name)
+        cluster.hosts[name].power_off()
+    etcdtui.wait(300)
+    plan = etcdtui.plan(ReplaceRequest(node=NODE_3))
+    assert plan.outage and plan.get_step("accept outage").gate.phrase == OUTAGE_PHRASE
