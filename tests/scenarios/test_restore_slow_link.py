@@ -194,4 +194,4 @@ def test_outage_includes_both_transfers_to_a_host_without_the_backup(outage):
     cluster.link_speeds = (2.5e6, 0.625e6)
     decision = decide_for_size(etcdtui, 2000, NODE_1)
     assert astuple(decision.transfers) == pytest.approx((200, 800, False), rel=0.02)
-    assert dict(build("", "prod", decision).summary)["Down"] == "etcd and the API, for about 24 min"
+    assert round(build("", "prod", decision).outage.seconds / 60) == 24

@@ -17,7 +17,7 @@ OPTIONS = {"release": "4.19", "delays": SHORT_DELAYS}
 
 
 def summarize(etcdtui, run_id):
-    return dict(etcdtui.operations.resume(etcdtui.operations.get_interruption(run_id)).summary)
+    return dict(etcdtui.operations.resume(etcdtui.operations.get_interruption(run_id)).summary_with_outage)
 
 
 def lose_restore_before_the_kubelet_restart(cluster, etcdtui):
@@ -35,7 +35,7 @@ def test_takeover_leaves_the_kubelet_alone_and_states_only_what_was_recorded(sim
     operations = colleague.operations
     run = operations.take_over(operations.find_foreign_run(), "prod")
     assert "interrupted 5 min ago" in run.message and "Took the run over from" in run.message
-    assert ", taken over " in run.details[1] and "Down" not in summarize(colleague, run.id)
+    assert ", taken over " in run.details[1] and summarize(colleague, run.id)["Outage"] == "none expected"
     finished = colleague.complete(operations.resume(run))
     assert not cluster.list_changes("kubelet.service")
     history = build_history(colleague.journal.read_run(run.id).entries)
@@ -80,7 +80,7 @@ def test_summary_says_that_the_backup_has_been_verified_since(simulate):
     colleague.run(plan := colleague.plan_restore(), leave_after("safe"))
     assert dict(plan.summary)["Backup"].endswith("to be verified first")
     summary = summarize(colleague, plan.id)
-    assert ", verified, revision " in summary["Backup"] and summary["Down"].endswith(" min more")
+    assert ", verified, revision " in summary["Backup"] and summary["Outage"].endswith(" min more")
 
 
 def test_summary_of_a_quorum_restore_still_announces_its_second_outage(simulate):
@@ -89,4 +89,4 @@ def test_summary_of_a_quorum_restore_still_announces_its_second_outage(simulate)
     etcdtui.wait(60)
     etcdtui.run(plan := etcdtui.plan_quorum_restore(), leave_after("etcd"))
     etcdtui.wait(100)
-    assert summarize(etcdtui, plan.id)["Down"] == "etcd and the API, once more while etcd restarts"
+    assert summarize(etcdtui, plan.id)["Outage"].endswith("when etcd restarts once more")

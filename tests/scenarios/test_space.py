@@ -309,4 +309,4 @@ def test_defragmentation_is_refused_if_a_removal_has_made_every_vote_necessary(f
     cluster.remove_member(NODE_3)
     cluster.hosts[NODE_3].kubelet = "inactive"  # otherwise the operator adds it again
     assert etcdtui.run(plan).code is Refusal.QUORUM_AT_RISK and not list_commands(cluster)
-    assert "Down" not in dict(plan.summary)
+    assert plan.outage is None

@@ -239,7 +239,7 @@ def test_renewal_that_cannot_wait_announces_its_outage(simulate):
     cluster.hosts[NODE_2].certificates["serving"].not_after = cluster.now + 3 * DAY
     etcdtui.wait(30)
     assert list_repair_steps(etcdtui)
-    assert "Down" in dict(etcdtui.plan(RepairRequest(0xA2)).summary)
+    assert etcdtui.plan(RepairRequest(0xA2)).outage
 
 
 @pytest.mark.tier("ci")

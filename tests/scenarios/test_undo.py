@@ -133,7 +133,7 @@ def test_undo_does_not_wait_for_a_quorum_that_the_old_cluster_lacked(simulate):
     )
     gate = user.questions[0].gate
     assert gate.prompt.partition("? ")[2].startswith("This returns to a cluster without quorum.")
-    assert dict(gate.facts)["Lost"].startswith("nothing") and "until quorum" in dict(gate.facts)["Down"]
+    assert dict(gate.facts)["Lost"].startswith("nothing") and "until quorum" in dict(gate.facts)["Outage"]
     assert_old_files_are_in_place(cluster)
 
 

@@ -169,7 +169,8 @@ async def test_l_opens_the_log_on_the_cited_line_and_d_shows_the_details() -> No
         await driver.wait_for_text("→ Replace the member")
         await driver.press("l")
         await driver.wait_for_text("▸ The diagnosis relies on this line.")
-        assert "tocommit(10) is out of range" in driver.text and "○ paused" in driver.text
+        await driver.wait_for_text("○ paused")
+        assert "tocommit(10) is out of range" in driver.text
         await driver.press("l")
         assert "→ Replace the member" in driver.text, "the same key leads back to the diagnosis"
         await driver.press("d")

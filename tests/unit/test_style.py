@@ -32,7 +32,15 @@ EXEMPT = (
     "lab/",  # imitates the output of real systems
     "procedures/journal/migration.py",  # reads the messages of older versions
 )
-STORED_KEYS = {"guard off", "guard on", "prove anew", "… goes on from …"}
+STORED_KEYS = {
+    "guard off",
+    "guard on",
+    "guard on first",
+    "guard holds",
+    "guard lifts",
+    "prove anew",
+    "… goes on from …",
+}
 """Step keys and a typed phrase. They are not messages, and must match older records."""
 
 PRINTED_PACKAGES = ("model/", "procedures/", "monitoring/", "remote/", "openshift/", "stores/", "config/")

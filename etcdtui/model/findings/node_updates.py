@@ -43,8 +43,8 @@ def check_update_of_needed_voter(view: ClusterView, health: ClusterHealth) -> It
         FindingCode.UPDATE_NEEDS_VOTE,
         NEEDED_VOTER_UPDATE_KEY,
         Severity.WARNING,
-        f"{join_with_and([sanitize(node.name, 100) for node in updating])} is being updated, and its reboot "
-        "will take etcd and the API down.",
+        f"{join_with_and([sanitize(node.name, 100) for node in updating])} is being updated. "
+        "Its reboot will take the API down.",
         make_rows("Quorum", f"needs all {health.quorum.healthy} healthy members")
         + make_rows("Note", "Pausing the pool does not stop an update that has begun."),
         step,

@@ -63,7 +63,7 @@ _NO_BACKUP_NOTE = EvidenceRow(
     "cluster-backup.sh refuses to run during a rollout, because the parts of a backup might not match.",
 )
 _GUARD_OFF_NOTE = "This is expected during a restore, or while a member is replaced on the same host."
-_NEEDED_GUARD_NOTE = "Quorum needs every voter, so each restart by the operator takes the API down."
+_NEEDED_GUARD_NOTE = "Each restart by the operator now takes the API down. A new host can join with it on."
 # These have a pod or a Machine on every control plane node, and miss one that is down or drained.
 _NODE_DEPENDENT_OPERATORS = (
     "authentication",

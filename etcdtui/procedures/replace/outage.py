@@ -114,7 +114,7 @@ def forecast_deletion(
     seconds = len(voters) * RESTART_OUTAGE_SECONDS
     if not others and not first.has_member:
         is_running = bool(operator.nodes_behind)
-        return Forecast(Outage(seconds, "in all, as the open rollout goes on")) if is_running else None
+        return Forecast(Outage(seconds, "in all, during the open rollout")) if is_running else None
     cause = f"{reason} The operator will restart the last voters"
     if first.needs_successor and others:
         cause += ", unless a host with another name registers first"

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import product
+from itertools import pairwise, product
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -48,6 +48,10 @@ NODE_DELETION_PHASE = "Delete the old nodes"
 MACHINE_DELETION_PHASE = "Delete the old machines"
 JOINING_PHASE = "Let the new hosts join"
 NEW_MEMBERS_PHASE = "Wait for the new members"
+_SECRET_PHASES: Mapping[tuple[str, ...], str] = {
+    ("old node", "secrets"): "Delete the old node and its secrets",
+    ("secrets", "redeploy"): "Delete its secrets, redeploy etcd",
+}
 _ROUTINE_EFFECTS = (
     Effect.STOPS_ETCD
     | Effect.DISABLES_GUARD
@@ -75,7 +79,7 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     if first.is_exchange:
         steps += _label_steps_for_member(first, _make_exchange_steps(first), "")
     else:
-        steps += _make_replacement_steps(decisions)
+        steps += _group_secret_deletion(list(_make_replacement_steps(decisions)))
     for decision in decisions:
         if decision.platform.machine:
             (step,) = _label_steps_for_member(decision, [machine_steps.make_machine_gone_step(decision)], "")
@@ -170,6 +174,13 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
     elif first.platform.runs_without_guard:
         step = operator_steps.make_enable_guard_step(first.platform.overrides)
         yield replace(step, skip_if=_check_too_few_voters) if decisions[-1].missing_voter_count else step
+
+
+def _group_secret_deletion(steps: Sequence[Step]) -> Iterator[Step]:
+    """Let the secrets share a line with the step beside them, so that a plan fits a small terminal."""
+    neighbours = set(pairwise(step.key for step in steps if not step.phase))
+    keys = next((keys for keys in _SECRET_PHASES if keys in neighbours), ())
+    return (replace(step, phase=_SECRET_PHASES[keys]) if step.key in keys else step for step in steps)
 
 
 def _make_guard_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[Step]:

@@ -39,9 +39,13 @@ def _is_refusal_of_guard(condition: OperatorCondition) -> bool:
 
 
 def is_blocked_by_guard(view: ClusterView, node: NodeFacts) -> bool:
-    """Return whether the guard still refuses, although the operator has had time to accept this Node."""
-    has_waited = node.ready and view.now - node.ready_changed_at >= GUARD_REPORT_SECONDS
-    return has_waited and is_guard_blocking(view.platform.seen_etcd_operator, assess_cluster_health(view))
+    """Return whether the guard still refuses, although the operator has had time to accept this Node.
+
+    The only member after a restore has to restart in any case, so there is nothing to wait for.
+    """
+    health = assess_cluster_health(view)
+    has_waited = health.quorum.voters == 1 or view.now - node.ready_changed_at >= GUARD_REPORT_SECONDS
+    return node.ready and has_waited and is_guard_blocking(view.platform.seen_etcd_operator, health)
 
 
 def find_blocked_node(view: ClusterView) -> NodeFacts | None:
@@ -72,9 +76,8 @@ def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> Ne
     instruction = view.hints.format_instruction(
         WriteKey.QUORUM_GUARD, "turn the quorum guard on", view.read_only
     )
-    if is_guard_needed_now(view):
-        instruction = Advice("A new host joins with the guard on.", instruction)
-    elif health.expected_members or not all(row.is_voting for row in health.members):
+    lacks_voter = health.expected_members or not all(row.is_voting for row in health.members)
+    if lacks_voter and not is_guard_needed_now(view):
         count = health.expected_members or len(health.members)
         instruction = Advice(f"When all {count} members are voting,", lower_first(instruction))
     return NextStep(NextStepKind.GUARD, instruction, command=view.hints.format_command(WriteKey.QUORUM_GUARD))

@@ -63,9 +63,11 @@ def _check_guard_holds(context: StepContext) -> CheckResult:
     if isinstance(operator := view.platform.etcd_operator, Unknown):
         return CheckResult(False, describe_api_wait(operator))
     if view.platform.seen_etcd_operator.nodes_behind:
-        return CheckResult(True, "A rollout is open, so the guard is not asked.")
+        return CheckResult(True, "A rollout is open, so the quorum guard is not asked.")
     if _is_refusing(view):
-        return CheckResult(True, "The guard holds. Until the new host is there, the operator is Degraded.")
+        return CheckResult(
+            True, "The quorum guard holds. The operator stays Degraded until the new host is there."
+        )
     if not _has_waited(context, GUARD_HOLDS_KEY):
         return CheckResult(False, "Waiting for the etcd operator to report that its quorum guard holds.")
     result = pass_with_warnings("", "The etcd operator does not report that its quorum guard holds.")
@@ -81,7 +83,7 @@ def make_fallback_steps(decision: ReplaceDecision) -> Iterator[Step]:
     """Build the steps that turn the guard off if it blocks the new Node, which is Ready by then."""
     yield Step(
         key=GUARD_LIFTS_KEY,
-        title="Wait until the operator accepts the node",
+        title="Wait until the node is accepted",
         explanation="A new Node lifts the quorum guard by itself.",
         phase=NEW_MEMBER_PHASE,
         action=LocalWork(do_nothing),
@@ -94,15 +96,15 @@ def make_fallback_steps(decision: ReplaceDecision) -> Iterator[Step]:
         GateKind.CONFIRM,
         prompt="Turn off the quorum guard until the new member votes?",
         facts=(
-            ("Why", f"the new node has been Ready for {waited}, and the guard still blocks its member"),
+            ("Why", f"it still blocks the new node, which has been Ready for {waited}"),
             ("Then", "the operator starts etcd there before it restarts a voter"),
         ),
         action="Turn off",
     )
     yield replace(
         operator_steps.make_disable_guard_step(),
-        title="Turn off the quorum guard if it blocks",
-        explanation="This is needed only if the guard still refuses when the new node has been Ready for "
+        title="Turn off a blocking quorum guard",
+        explanation="This is needed only if it still refuses when the new node has been Ready for "
         f"{waited}. A later step turns it on again.",
         phase=NEW_MEMBER_PHASE,
         effects=Effect.STARTS_ROLLOUT,

@@ -77,7 +77,7 @@ def make_resume_step(pool: str) -> Step:
     return Step(
         key=_make_key("resume", pool),
         title=f"Resume the {pool} pool",
-        explanation="Its update goes on, and reboots one node at a time.",
+        explanation="Its update continues, and reboots one node at a time.",
         phase=FINAL_PHASE,
         action=_make_pause_write(pool, paused=False),
         effects=Effect.RESUMES_UPDATE,

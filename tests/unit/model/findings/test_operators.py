@@ -112,7 +112,7 @@ def test_cluster_operators_alone_give_the_member_its_cause_the_guard_and_the_bac
     assessment, (finding,), (step,) = assess_cluster(view), list_urgent(view), list_steps(view)
     assert (assessment.headline[0], assessment.health.source) == ("DEGRADED", "operator")
     assert "masternode3 has been down for 58 min" in finding.summary and "no CNI" in finding.summary
-    assert finding.evidence_text.count(NO_CNI) == 1 and "quorum guard blocks" in finding.evidence_text
+    assert finding.evidence_text.count(NO_CNI) == 1 and "quorum guard holds back" in finding.evidence_text
     assert "operators control-plane-machine-set, etcd and kube-scheduler are" in finding.evidence_text
     assert "spec.nodeName=masternode3" in step.message
     assert any("masternode1 holds a backup" in f.summary for f in assessment.findings)

@@ -55,7 +55,7 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
     ]
-    assert "two outages" in dict(restore_plan.summary)["Down"]
+    assert "two outages" in restore_plan.outage.when
     run = restore_plan.get_step("restore")
     assert isinstance(run.action, HostJob) and run.argv == ("sudo", "-n", "/usr/local/bin/quorum-restore.sh")
     gate = restore_plan.get_step("begin").gate
