@@ -4,13 +4,14 @@ import pytest
 
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.lab.object_store import ETCDS, NODES
+from etcdtui.lab.object_store import ETCDS, NODES, SECRETS
 from etcdtui.model.advice.outage import OUTAGE_PHRASE
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import list_open_items
 from etcdtui.model.cluster.operators.quorum_guard import (
     EXPECTED_REFUSAL_NOTE,
     GUARD_OFF_COMMAND,
+    GUARD_ON_COMMAND,
     GUARD_REPORT_SECONDS,
 )
 from etcdtui.monitoring.diagnoses import diagnose_members
@@ -145,6 +146,7 @@ def test_old_node_holds_an_open_rollout_back_until_the_new_machine_has_joined(si
     etcdtui.complete(etcdtui.prepared, make_user())
     assert_complete(cluster)
     assert not outage and OUTAGE_PHRASE not in list_phrases(etcdtui.user)
+    assert not [name for name in cluster.store.list_names(SECRETS) if NODE_3 in name]
 
 
 @CI
@@ -212,3 +214,42 @@ def test_second_voter_of_a_cluster_with_one_needs_the_phrase(simulate):
     etcdtui.wait(300)
     plan = etcdtui.plan(ReplaceRequest(node=NODE_3))
     assert plan.outage and plan.get_step("accept outage").gate.phrase == OUTAGE_PHRASE
+
+
+@CI
+def test_status_and_the_wait_say_to_turn_on_a_guard_that_was_turned_off_beside_an_open_run(simulate):
+    cluster, etcdtui = simulate(planned(OFF, "secrets"), machines="none")
+    cluster.set_quorum_guard(off=True)
+    assert assess(etcdtui, 1).next_steps[0].command == GUARD_ON_COMMAND
+    user = make_user()
+    user.when(lambda event: GUARD_ON_COMMAND in getattr(event, "awaiting", ""), lambda: user.run.leave())
+    etcdtui.resume(etcdtui.prepared, user)
+
+
+@CI
+def test_run_of_release_0_8_does_not_ask_to_turn_the_guard_off_again(simulate):
+    cluster, etcdtui = simulate(planned(OFF, "guard off", guard_off=True))
+    cluster.set_quorum_guard(off=False)
+    outage = watch_quorum(cluster)
+    assert etcdtui.resume(etcdtui.prepared, make_user()).ending is Ending.DONE and not outage
+
+
+@CI
+def test_revision_that_is_due_while_the_guard_is_off_counts_as_an_open_rollout(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.remove_member(NODE_3)
+    cluster.delete_object(NODES, NODE_3)
+    etcdtui.wait(60)
+    assert etcdtui.plan(ReplaceRequest(node=NODE_3)).outage is None
+    cluster.set_quorum_guard(off=True)
+    assert etcdtui.plan(ReplaceRequest(node=NODE_3)).outage
+
+
+@CI
+def test_old_host_that_returns_while_its_node_is_kept_keeps_its_secrets(simulate):
+    cluster, etcdtui = simulate(lose_host_in_rollout)
+    etcdtui.run(etcdtui.prepared, make_user().leave_at("machine new", StepState.DONE))
+    cluster.hosts[NODE_3].power_on()
+    cluster.advance_until(lambda: NODE_3 in cluster.voting_hosts)
+    finished = etcdtui.resume(etcdtui.prepared, make_user())
+    assert ":retire" in finished.message and not list_written(cluster, "delete")

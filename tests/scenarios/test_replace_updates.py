@@ -2,12 +2,14 @@
 
 import pytest
 
+from etcdtui.errors import Forbidden
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.outage import OUTAGE_PHRASE
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.pool_updates import format_pause_command
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
@@ -153,3 +155,23 @@ def test_drain_that_only_the_lost_node_holds_back_is_announced_and_needs_the_phr
     assert f"when the update reboots {NODE_2}" in plan.outage.when
     etcdtui.run(plan, make_user().answers("pause pool", UserChoice.STOP))
     assert OUTAGE_PHRASE in list_phrases(etcdtui.user)
+
+
+@CI
+def test_lost_node_that_was_the_last_of_its_update_needs_no_pause(simulate):
+    cluster, etcdtui = simulate()
+    cluster.start_pool_update()
+    cluster.advance_until(lambda: ("evict", NODE_3) in cluster.machine_config.events)
+    inject(cluster, OFF, NODE_3)
+    etcdtui.wait(300)
+    plan = etcdtui.plan(REQUEST)
+    assert "pause pool" not in list_keys(plan)
+    etcdtui.complete(plan, make_user())
+
+
+def test_update_that_only_a_node_shows_is_paused_too(simulate):
+    cluster, etcdtui = simulate(lose_first_node_of_update)
+    cluster.api.errors["list", "machineconfigpools"] = Forbidden("This login may not list the pools.")
+    assert isinstance(etcdtui.wait(10).platform.pools, Unknown)
+    etcdtui.run(etcdtui.plan(REQUEST), make_user().leave_at("old node", StepState.DONE))
+    assert cluster.is_pool_paused

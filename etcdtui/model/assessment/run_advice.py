@@ -14,6 +14,7 @@ from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.operators.quorum_guard import advise_enabling_by_hand, is_guard_needed_now
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode, StepOrder
 from etcdtui.model.findings.finding import OPEN_RESTORE_KEY, Finding, Severity
@@ -59,6 +60,14 @@ class RunAdvice:
     def step(self) -> NextStep:
         return make_run_step(self.run)
 
+    @cached_property
+    def _is_guard_needed(self) -> bool:
+        return self.run.lock.is_replacement and is_guard_needed_now(self.run.view)
+
+    @cached_property
+    def _guard_step(self) -> NextStep:
+        return replace(advise_enabling_by_hand(), problem=FindingCode.QUORUM_GUARD_OFF)
+
     def adapt_problem(self, problem: NodeProblem) -> NodeProblem:
         """The run may be waiting for a new member that its host keeps from starting, so that advice stays."""
         if not problem.keeps_learner_down and self._holds_back(problem.step, problem.node.name):
@@ -71,7 +80,9 @@ class RunAdvice:
         adapted = []
         for finding in findings:
             step = finding.step and self._adapt_step(finding.step)
-            if step in cures or not self._holds_back_finding(finding):
+            if finding.code is FindingCode.QUORUM_GUARD_OFF and self._is_guard_needed:
+                adapted.append(replace(finding, step=self._guard_step))
+            elif step in cures or not self._holds_back_finding(finding):
                 adapted.append(replace(finding, step=step))
             else:
                 adapted.append(self._defer_finding(self._attribute_to_restore(finding), is_first=not adapted))
@@ -83,6 +94,8 @@ class RunAdvice:
         if self.run.holds_nothing and lock.is_idle and self.health.level is HealthLevel.NO_QUORUM:
             return (*steps, self.step)
         first = [problem.step for problem in problems if problem.keeps_learner_down and not problem.must_wait]
+        if self._is_guard_needed:
+            first.append(self._guard_step)
         others = [step for step in steps if step not in first]
         if lock.is_idle:
             first += [step for step in others if self._is_urgent(step, problems)]

@@ -39,16 +39,19 @@ def check_update_of_needed_voter(view: ClusterView, health: ClusterHealth) -> It
         command = format_pause_command(pool.name, paused=True)
         message = f"Pause the {pool.name} pool before the next node's turn"
         step = make_manual_step(message, command, changes_nothing=True)
+    caution = "Announce an outage of about 10 minutes."
+    if len(get_seen(view.platform.nodes, ())) > health.quorum.healthy:
+        caution = "Delete no Node by hand: one without a healthy member holds the drain back."
     yield Finding(
         FindingCode.UPDATE_NEEDS_VOTE,
         NEEDED_VOTER_UPDATE_KEY,
         Severity.WARNING,
         f"{join_with_and([sanitize(node.name, 100) for node in updating])} is being updated. "
-        "Its reboot will take the API down.",
+        "Its reboot would take the API down.",
         make_rows("Quorum", f"needs all {health.quorum.healthy} healthy members")
         + make_rows("Note", "Pausing the pool does not stop an update that has begun."),
         step,
-        caution="Announce an outage of about 10 minutes.",
+        caution=caution,
     )
 
 

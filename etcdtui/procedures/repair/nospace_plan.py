@@ -29,6 +29,7 @@ from etcdtui.guidance.current_hints import format_help_command, format_key
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.defragmentation import NOSPACE, check_defragmentation, describe_known_defects
+from etcdtui.model.advice.outage import OUTAGE_LABEL, describe_outage
 from etcdtui.model.advice.risks import (
     AcceptableRisk,
     list_risks,
@@ -410,13 +411,14 @@ def _make_compaction_steps(
     missing_safeguards: LabelledLines,
 ) -> tuple[Step, ...]:
     """Return the step that compacts, and the step that waits until the members have freed their pages."""
-    revision = format_number(decision.revision)
+    revision, outage = format_number(decision.revision), defragment_steps.estimate_outage(decision.due_turns)
     gate = Gate(
         GateKind.CONFIRM,
         prompt=f"Compact to revision {revision}?",
         facts=(
             ("Keys", "keep their current values"),
             ("Older values", "can no longer be read"),
+            *([(OUTAGE_LABEL, describe_outage(outage))] if outage else ()),
             *_summarise_left_out(decision),
             *missing_safeguards,
         ),

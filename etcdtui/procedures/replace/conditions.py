@@ -17,6 +17,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.outage import OUTAGE_LABEL, OUTAGE_PHRASE, describe_outage
 from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.sources.unknown import list_unknown
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
@@ -49,7 +50,11 @@ from etcdtui.procedures.replace.providers import get_provider
 from etcdtui.procedures.replace.steps import node_steps, pool_steps, stop_etcd
 from etcdtui.procedures.replace.steps.backup_steps import has_required_backup
 from etcdtui.procedures.replace.steps.guard_steps import is_guard_doubted
-from etcdtui.procedures.replace.steps.operator_steps import check_guard_still_off, check_guard_still_on
+from etcdtui.procedures.replace.steps.operator_steps import (
+    GUARD_OFF_KEY,
+    check_guard_still_off,
+    check_guard_still_on,
+)
 from etcdtui.procedures.states import GateKind
 
 _REMOVAL = (
@@ -122,7 +127,7 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
     resuming = steps.select(Effect.RESUMES_UPDATE)
     yield Condition("node can reboot", pool_steps.check_update_can_resume, resuming, may_recover=True)
     if pool_steps.can_release_update(decisions) and list_deleted_nodes(decisions):
-        yield Condition("no update is waiting", pool_steps.check_no_update_waiting(decisions), releasing)
+        yield Condition("no update is waiting", pool_steps.check_no_update_waiting(replacement), releasing)
     if first.is_exchange or not first.platform.operator or has_spare_vote(decisions):
         return
     if first.platform.keeps_guard:
@@ -235,7 +240,10 @@ def _make_removal_conditions(decision: ReplaceDecision, steps: StepSelector) -> 
         and not decision.platform.needs_power_off
     ):
         yield require("node is down", node_steps.check_node_still_down(decision), final_effects)
-    if decision.platform.guard:
+    # Releases up to 0.8.0 also turned it off for a new Node, which joins more safely with it on.
+    if decision.platform.guard and not (
+        decision.gets_new_node and decision.final_voter_count >= USUAL_NODE_COUNT
+    ):
         yield require("quorum guard is off", check_guard_still_off, Effect.REMOVES_MEMBER)
 
 
@@ -304,6 +312,9 @@ def _make_rejoin_conditions(decision: ReplaceDecision, steps: StepSelector) -> I
     yield require("others are healthy", checks.check_others_healthy(decision), disturbing, may_recover=True)
     yield require("member is removed", check_removed, after_removal)
     yield require("node is unused", node_steps.check_node_unused(decision), Effect.DELETES_NODE)
+    if decision.keeps_node_for_successor:
+        secrets = steps.select(Effect.STARTS_ROLLOUT) - {GUARD_OFF_KEY}
+        yield Condition("host has no member", _check_old_host_stayed_away(decision), secrets)
     yield require("machine is unused", machine_checks.check_deletable(decision), Effect.DELETES_MACHINE)
     yield require(
         "failed machines are unused",
@@ -316,6 +327,16 @@ def _make_rejoin_conditions(decision: ReplaceDecision, steps: StepSelector) -> I
 @deferred
 def _check_not_rejoined(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     return checks.check_not_rejoined(decision, context.view())
+
+
+@deferred
+def _check_old_host_stayed_away(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """While its Node is kept, the old host can return and get a member beside its successor."""
+    result = checks.check_not_rejoined(decision, context.view())
+    if result.code is not Refusal.NOTHING_TO_DO:
+        return result
+    advice = f"The control plane then has one node too many, which {format_key(WriteKey.RETIRE)} removes."
+    return replace(result, reason=Advice(result.reason, advice))
 
 
 @deferred

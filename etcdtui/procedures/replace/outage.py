@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.outage import OUTAGE_PHRASE, REBOOT_OUTAGE_SECONDS, RESTART_OUTAGE_SECONDS, Outage
 from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.operators.pool_updates import list_updating_voters
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.view import ClusterView
@@ -72,7 +73,9 @@ def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> 
         return None
     if not first.keeps_node_for_successor and (forecast := forecast_deletion(view, decisions)):
         return forecast
-    if names := _name_updating_voters(view):  # its drain may be over, and then no Node holds it back
+    if names := _name_updating_voters(view):
+        if any(node.name not in voters for node in get_seen(view.platform.nodes, ())):
+            return Forecast(Outage(REBOOT_OUTAGE_SECONDS, f"if the update has already drained {names}"))
         return Forecast(_estimate_reboot(names))
     if (installing := view.platform.seen_etcd_operator.installing_node) in voters:
         return Forecast(
@@ -101,7 +104,9 @@ def forecast_deletion(
     if others and (names := _name_updating_voters(view)):
         cause = f"The update of {names} has begun, and only the lost node holds its reboot back."
         return Forecast(_estimate_reboot(names), cause)
-    if operator.nodes_behind:
+    # Without the quorum guard, the operator is faster than a person who reads the plan.
+    is_open = bool(operator.nodes_behind) or (operator.quorum_guard_off and is_rollout_due(view) is True)
+    if is_open:
         reason = "An etcd rollout is open, so the quorum guard is not asked."
     elif get_release_features(first.platform.version).has_quorum_guard is False:
         reason = "This release has no quorum guard."
@@ -113,10 +118,9 @@ def forecast_deletion(
         return None
     seconds = len(voters) * RESTART_OUTAGE_SECONDS
     if not others and not first.has_member:
-        is_running = bool(operator.nodes_behind)
-        return Forecast(Outage(seconds, "in all, during the open rollout")) if is_running else None
+        return Forecast(Outage(seconds, "in all, during the open rollout")) if is_open else None
     cause = f"{reason} The operator will restart the last voters"
-    if first.needs_successor and others:
+    if first.needs_successor and others and first.platform.rebuild is not MachineReplacement.MACHINE_SET:
         cause += ", unless a host with another name registers first"
     return Forecast(Outage(seconds, _AFTER_REMOVAL), f"{cause}.")
 

@@ -20,6 +20,7 @@ from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement, Re
 from etcdtui.procedures.replace.providers import KeptHostProvider, get_provider
 from etcdtui.procedures.replace.sole_backup import list_backup_risks, list_discarded_hosts
 from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
+from etcdtui.procedures.replace.steps.pool_steps import can_release_update, list_waiting_pools
 from etcdtui.text import format_count, join_with_and, sanitize
 
 _CAUSE_SUMMARIES = {
@@ -48,7 +49,7 @@ def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
         ),
         ("Done", ", ".join(first.platform.done) if len(decisions) == 1 else ""),
         ("Quorum", _summarize_quorum(view, decisions)),
-        ("Update", _summarize_update(replacement)),
+        ("Update", _summarize_update(view, replacement)),
         ("Size", _summarize_size(view, first)),
         *summarise_risks(replacement.accept),
         ("Host", _summarize_host(first)),
@@ -59,10 +60,12 @@ def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
     return tuple((label, text) for label, text in lines if text)
 
 
-def _summarize_update(replacement: Replacement) -> str:
-    if not replacement.paused_pools:
-        return ""
-    return f"the {join_with_and(replacement.paused_pools)} pool is paused until the end, so no voter reboots"
+def _summarize_update(view: ClusterView, replacement: Replacement) -> str:
+    if names := join_with_and(replacement.paused_pools):
+        return f"the {names} pool is paused until the end, so no further node begins"
+    waiting = list_waiting_pools(view, replacement.members) if can_release_update(replacement.members) else ()
+    names = join_with_and([pool.name for pool in waiting])
+    return f"the {names} pool is paused already; resume it yourself afterwards" if names else ""
 
 
 def _summarize_host(decision: ReplaceDecision) -> str:

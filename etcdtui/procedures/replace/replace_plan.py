@@ -26,6 +26,7 @@ from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.obstacles.membership_rules import find_addition_blocker
 from etcdtui.openshift.bare_metal.fields import is_same_bmc
 from etcdtui.openshift.json_values import text_at
+from etcdtui.openshift.operators import list_node_secret_names
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, list_reachable_hosts
@@ -139,7 +140,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     decisions, other_judgements = _include_other_failed_members(request, context, first)
     decisions = _include_other_lost_machines(context, decisions)
     if should_keep_node(view, decisions):
-        decisions = (replace(decisions[0], keeps_node_for_successor=True),)
+        decisions = (_keep_node_for_successor(decisions[0]),)
     leaving_hosts = [view.resolve_host_name(host) for host in list_discarded_hosts(decisions)]
     backup_decision, backup_refusal = _plan_backup(view, cluster, procedure_id, now, leaving_hosts)
     obstacles = [] if first.is_removal_only else make_risk_intent(first).list_obstacles(view)
@@ -183,6 +184,14 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         alternative_command=judgement.better_command,
         summary=build_summary(view, replacement),
     )
+
+
+def _keep_node_for_successor(decision: ReplaceDecision) -> ReplaceDecision:
+    """The secrets go by name, because the operator issues missing ones again while the Node exists."""
+    platform = replace(
+        decision.platform, secrets=dict.fromkeys(list_node_secret_names(decision.target.name), "")
+    )
+    return replace(decision, platform=platform, keeps_node_for_successor=True)
 
 
 def _combine_warnings(names: Sequence[str], judgements: Sequence[RemovalJudgement]) -> str:

@@ -24,6 +24,8 @@ def list_pending_pools(view: ClusterView, ignored: Collection[str] = ()) -> list
     nodes = get_seen(view.platform.nodes, ())
     ignored_count = sum(1 for node in nodes if node.update and node.name in ignored)
     pools = view.platform.seen_pools
+    if nodes:  # a pool still counts a deleted Node for some seconds
+        ignored_count += max(0, sum(pool.nodes for pool in pools) - len(nodes))
     outdated = [pool for pool in pools if pool.updated < pool.nodes]
     return outdated if sum(pool.nodes - pool.updated for pool in outdated) > ignored_count else []
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 
 from etcdtui.advice_text import Advice, lower_first
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.health_rules import assess_cluster_health
@@ -24,6 +24,10 @@ from etcdtui.model.sources.unknown import Unknown, get_seen
 GUARD_REPORT_SECONDS = 180.0
 _GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {QUORUM_GUARD_OVERRIDE: True}}})
 GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
+# This is the documented command. It removes all overrides, because even an empty set blocks updates.
+GUARD_ON_COMMAND = (
+    """oc patch etcd/cluster --type=merge -p '{"spec": {"unsupportedConfigOverrides": null}}'"""
+)
 EXPECTED_REFUSAL_NOTE = "The etcd operator is Degraded as expected: the quorum guard holds back its restarts."
 
 
@@ -81,3 +85,9 @@ def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> Ne
         count = health.expected_members or len(health.members)
         instruction = Advice(f"When all {count} members are voting,", lower_first(instruction))
     return NextStep(NextStepKind.GUARD, instruction, command=view.hints.format_command(WriteKey.QUORUM_GUARD))
+
+
+def advise_enabling_by_hand() -> NextStep:
+    """Return the step for a cluster whose lock an open replacement holds."""
+    message = "Turn the quorum guard on, or the operator restarts the last voters"
+    return make_manual_step(message, GUARD_ON_COMMAND, changes_nothing=True)

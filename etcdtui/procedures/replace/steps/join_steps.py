@@ -9,9 +9,12 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.quorum_guard import (
     EXPECTED_REFUSAL_NOTE,
+    advise_enabling_by_hand,
     is_guard_blocking,
+    is_guard_needed_now,
 )
 from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.deferred import deferred
@@ -117,10 +120,16 @@ def _check_csr_pending_or_node_ready(context: StepContext, decision: ReplaceDeci
     pending = csr_steps.make_pending_request_check(decision)(context)
     if pending.allowed:
         return pending
-    result, view = machine_checks.add_machine_progress(context, decision, ready), context.view()
+    result = machine_checks.add_machine_progress(context, decision, ready)
+    return replace(result, reason=Advice(result.reason, _describe_guard(context.view())))
+
+
+def _describe_guard(view: ClusterView) -> str:
+    if is_guard_needed_now(view):
+        return advise_enabling_by_hand().message
     if is_guard_blocking(view.platform.seen_etcd_operator, assess_cluster(view).health):
-        return replace(result, reason=Advice(result.reason, EXPECTED_REFUSAL_NOTE))
-    return result
+        return Advice(EXPECTED_REFUSAL_NOTE, "Start no update of the nodes meanwhile.")
+    return ""
 
 
 @deferred

@@ -181,9 +181,10 @@ def make_delete_secrets_step(decision: ReplaceDecision) -> Step:
 
 
 def list_remaining_secrets(context: StepContext, secrets: Mapping[str, str]) -> list[str]:
-    """Return the names of the secrets that still exist. ``secrets`` maps names to UIDs."""
+    """Return the names of the secrets that still exist. ``secrets`` maps names to UIDs, or to "" for any."""
     api = context.get_api_client()
-    return [name for name, uid in secrets.items() if fetch_uid(api, operators.build_secret_path(name)) == uid]
+    uids = {name: fetch_uid(api, operators.build_secret_path(name)) for name in secrets}
+    return [name for name, uid in uids.items() if uid and secrets[name] in (uid, "")]
 
 
 @deferred

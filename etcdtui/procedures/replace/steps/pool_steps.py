@@ -13,6 +13,7 @@ from etcdtui.model.cluster.operators.pool_updates import (
     format_pause_command,
     list_pending_pools,
 )
+from etcdtui.model.cluster.platform import PoolFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen
@@ -25,10 +26,12 @@ from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import ApiWrites, Gate, Step, StepContext, Write
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
-from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
 from etcdtui.procedures.replace.outage import has_spare_vote, list_deleted_nodes, list_remaining_voters
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, make_single_write
 from etcdtui.procedures.states import GateKind
+
+MASTER_POOL = "master"
 
 
 def can_release_update(decisions: Sequence[ReplaceDecision]) -> bool:
@@ -44,17 +47,25 @@ def can_release_update(decisions: Sequence[ReplaceDecision]) -> bool:
 def list_pools_to_pause(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> tuple[str, ...]:
     if not can_release_update(decisions):
         return ()
+    if isinstance(view.platform.pools, Unknown):  # a Node still shows that an update has begun
+        return (MASTER_POOL,) if any(node.update for node in get_seen(view.platform.nodes, ())) else ()
+    return tuple(pool.name for pool in list_waiting_pools(view, decisions) if not pool.paused)
+
+
+def list_waiting_pools(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> list[PoolFacts]:
     voters = list_remaining_voters(decisions)
-    ignored = [node.name for node in get_seen(view.platform.nodes, ()) if node.name not in voters]
-    return tuple(pool.name for pool in list_pending_pools(view, ignored) if not pool.paused)
+    return list_pending_pools(
+        view, [n.name for n in get_seen(view.platform.nodes, ()) if n.name not in voters]
+    )
 
 
 def _make_key(verb: str, pool: str) -> str:
-    return f"{verb} pool" if pool == "master" else f"{verb} pool {pool}"
+    return f"{verb} pool" if pool == MASTER_POOL else f"{verb} pool {pool}"
 
 
 def make_pause_step(pool: str) -> Step:
     reason = "Once the old node is deleted, its update would reboot a voter."
+    undo = f"once all members vote, {format_pause_command(pool, paused=False)}"
     return Step(
         key=_make_key("pause", pool),
         title=f"Pause the {pool} pool",
@@ -68,7 +79,7 @@ def make_pause_step(pool: str) -> Step:
             action="Pause",
         ),
         already_done=_check_paused(pool, paused=True),
-        changes=(StepChange(f"the {pool} pool is paused", format_pause_command(pool, paused=False)),),
+        changes=(StepChange(f"the {pool} pool is paused", undo),),
         skippable=False,
     )
 
@@ -116,13 +127,19 @@ def check_update_can_resume(context: StepContext) -> CheckResult:
 
 
 @deferred
-def check_no_update_waiting(context: StepContext, decisions: Sequence[ReplaceDecision]) -> CheckResult:
+def check_no_update_waiting(context: StepContext, replacement: Replacement) -> CheckResult:
     """Check for an update that has come up since the plan was made, or that somebody has resumed."""
-    view = context.view()
-    pools = view.platform.pools
+    view, decisions = context.view(), replacement.members
+    pools, nodes = view.platform.pools, view.platform.nodes
+    if not isinstance(nodes, Unknown) and list_deleted_nodes(decisions).isdisjoint(
+        node.name for node in nodes
+    ):
+        return CheckResult(True, "No Node is left that holds an update back.")
     if isinstance(pools, Unknown) and not (pools.problem and pools.problem.fault is Fault.PERMISSION):
         return refuse_as_unknown(describe_api_wait(pools))
     for pool in list_pools_to_pause(view, decisions):
+        if _check_paused(pool, paused=True)(context).allowed:
+            continue
         message = Advice(
             f"An update of the {pool} pool is waiting, and would reboot a voter once the old node is "
             "deleted. Pause the pool, then try again:",
