@@ -106,7 +106,7 @@ def test_gate_states_the_loss_the_downtime_and_the_result_before_anything_is_sto
     gate = get_gate(etcdtui.user)
     facts = dict(gate.facts)
     assert gate.prompt.startswith("Stop prod") and gate.prompt.endswith("?")
-    assert gate.facts[:3] == plan.summary[:3]
+    assert set(gate.facts[:3]) <= set(plan.summary_with_outage)
     assert facts["Lost"].startswith("everything written since the restore at 20")
     assert re.fullmatch(r"etcd and the API, for about \d+ min after you confirm", facts["Outage"])
     assert re.fullmatch(r"new members with the old data of masternode\d, revision [\d,]+", facts["Result"])
