@@ -126,6 +126,7 @@ class Attendant:
         if isinstance(event, Finished):
             self._finished, self._run.ending = event, event.ending
             world.log(f"ended: {event.status_text}: {event.message}")
+            world.referee.outages.end(self._run)
             if event.ending is Ending.DONE:
                 world.referee.check_done(self._run, event)
             else:
@@ -181,7 +182,9 @@ class Attendant:
         if choice is UserChoice.SKIP and len(world.runs) > 1:  # skipping has not helped the first run
             by_hand.follow_registration_hint(world, question.message)
         if choice in (UserChoice.WAIT, UserChoice.RETRY) and (
-            by_hand.follow_registration_hint(world, question.message) or self._on_delay()
+            by_hand.follow_registration_hint(world, question.message)
+            or by_hand.hold_operators_back(world, question.message)
+            or self._on_delay()
         ):
             self._progress_at = world.cluster.now
         if question.gate and choice is UserChoice.PROCEED:

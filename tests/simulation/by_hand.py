@@ -7,13 +7,16 @@ import re
 from dataclasses import replace
 from functools import partial
 
+from etcdtui.advice_text import find_runnable_command
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import CSRS, ETCDS, MACHINES, NODES, qualify_operator_resource
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
 from etcdtui.lab.operators.provisioning import csrs
+from etcdtui.model.cluster.operators.pool_updates import format_pause_command
 from etcdtui.openshift.operators import build_redeployment_patch
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.hosts import Host
+from tests.sim.machine_config import MASTER_POOL
 from tests.sim.machines import build_machine
 from tests.sim.operators import DAY, FIRST_REVISION
 from tests.simulation import truth
@@ -200,6 +203,21 @@ def follow_registration_hint(world, message):
             host.start_kubelet()
             return True
     return False
+
+
+def hold_operators_back(world, message):
+    """Turn the quorum guard on or pause the pool, if a refusal gives that command. Return whether it did."""
+    cluster, command = world.cluster, find_runnable_command(message) or ""
+    if not cluster.api.is_up or cluster.state.alarms:
+        return False
+    if '"unsupportedConfigOverrides": null' in command:
+        cluster.set_quorum_guard(off=False)
+    elif command == format_pause_command(MASTER_POOL, paused=True):
+        cluster.set_pool_paused(paused=True)
+    else:
+        return False
+    world.log(f"by hand, as the step advises: {command}")
+    return True
 
 
 def bind_address_claims(world):

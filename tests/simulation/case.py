@@ -68,6 +68,9 @@ class Trait(StrEnum):
     STATIC_ADDRESSES = "static-addresses"  # on vSphere, where somebody must bind each new Machine's claim
     LATE_BMC_ERROR = "late-bmc-error"  # the old server's BMC is dead, and nobody knows yet
     WRONG_INSPECTION = "wrong-inspection"  # it misses the address of the chosen server's node
+    OPEN_ROLLOUT = "open-rollout"  # the member fails during a rollout of etcd
+    DIED_IN_UPDATE = "died-in-update"  # the host is lost in its reboot, and the others await their update
+    STRICT_GUARD = "strict-guard"  # a new Node does not lift the quorum guard
     FAILING_INSTALLER = "failing-installer"  # the first installers of etcd fail on some hosts
 
 

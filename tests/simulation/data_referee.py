@@ -228,7 +228,8 @@ class DataReferee:
         existing = copies.list_snapshots(self._cluster, self._world.directory)
         for copy in run.former_copies:
             is_named = any(stamp in copy.path and host == copy.host for stamp, host in run.sole_backups)
-            if not (copy.data or is_named) and not any(_supersedes(other, copy) for other in existing):
+            is_lost = is_named or copy.host in run.destroyed_hosts
+            if not (copy.data or is_lost) and not any(_supersedes(other, copy) for other in existing):
                 self._fail(Property.ACCEPTED_COST, "deleted the last copy of the newest backup", str(copy))
 
 

@@ -71,7 +71,7 @@ def apply_event(world, name, host_number=0, seconds=0):
     candidates = cluster.hosts.values() if event.includes_off_hosts else truth.list_live_hosts(cluster)
     hosts = [host for host in candidates if host_number in (0, host.number)]
     for arguments in [()] if event.scope is Scope.CLUSTER else zip(hosts):
-        with suppress(EtcdError):
+        with world.referee.outages.watch_injection(arguments if event.disturbs else ()), suppress(EtcdError):
             if cure := event.apply(world, *arguments):
                 (world.lasting_cures if is_lasting else world.cures).append(cure)
                 if seconds:
@@ -84,7 +84,8 @@ def _end_fault(world, name, cure):
         world.log(f"end of: {name}")
         world.cures.remove(cure)
         world.surprised_at = world.cluster.now
-        cure()
+        with world.referee.outages.watch_injection():
+            cure()
         world.referee.observe()
 
 
@@ -408,6 +409,11 @@ def _can_write(world):
     return _has_api(world) and not world.cluster.state.alarms
 
 
+def _can_update_node(world):
+    """The nodes of a pool are updated by its operator."""
+    return _can_write(world) and not world.cluster.machine_config.has_pool
+
+
 def _is_cloud(world):
     return _has_api(world) and not world.cluster.metal.servers
 
@@ -476,6 +482,15 @@ def _disable_guard(world):
     world.has_foreign_override = True
 
 
+def _force_rollout(world):
+    """A colleague gets a revision past the quorum guard, and turns that on again."""
+    cluster = world.cluster
+    cluster.set_quorum_guard(off=True)
+    by_hand.redeploy(cluster, ETCDS)
+    cluster.advance(3 * cluster.step_seconds)
+    cluster.set_quorum_guard(off=False)
+
+
 # -- Bare metal
 
 
@@ -530,7 +545,7 @@ EVENTS = {
     "alarm-nospace": Event(partial(_raise_alarm, "NOSPACE"), Scope.ONE_HOST),
     "script-fails": _harmless(partial(_fail_script, "Input/output error")),
     "script-hangs": _harmless(partial(_fail_script, "hang"), weight=0.5),
-    "node-updates": Event(_update_node, Scope.ONE_HOST, 2, _can_write),
+    "node-updates": Event(_update_node, Scope.ONE_HOST, 2, _can_update_node),
     "host-isolated": Event(_isolate_host, Scope.ONE_HOST),
     "members-return": Event(_revive_members, weight=3),
     "leader-changes": _harmless(_elect_leader, Scope.ONE_HOST),
@@ -601,5 +616,10 @@ EVENTS = {
     "drain-skipped": _harmless(mishaps.skip_drain, weight=0, is_possible=_can_write),
     "failed-machine-created": Event(mishaps.create_failed_machine, weight=0, is_possible=_lacks_machine),
     "unused-secrets-deleted": _bare_metal(mishaps.delete_unused_secrets, weight=0, is_possible=_can_write),
+    "rollout-forced": Event(_force_rollout, weight=0, is_possible=_can_write),
+    "pool-updates": Event(lambda world: world.cluster.start_pool_update(), weight=0, is_possible=_can_write),
+    "promotion-delayed": Event(
+        lambda world: _set_fault(world.cluster.operators, "is_promotion_delayed", True), weight=0
+    ),
     "clock-drifts": _lasting(_let_clock_drift, Scope.ONE_HOST, 0),
 }

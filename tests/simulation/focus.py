@@ -78,6 +78,8 @@ _REPLACEMENT = {
     "machine-created": 1,
     "machine-set-activated": 0.5,
     "guard-turned-on": 2,
+    "guard-turned-off": 1,
+    "pool-updates": 1,
     "all-backups-deleted": 0.5,
     **_TIMERS,
     "bmcs-die": 1,

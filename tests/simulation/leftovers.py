@@ -1,5 +1,6 @@
 """Checks that a run leaves nothing behind that the user is not told about."""
 
+from etcdtui.procedures.states import Ending
 from tests.simulation import truth
 from tests.simulation.properties import Property, Violation
 
@@ -8,6 +9,10 @@ def check_leftovers(world, run):
     for find_leftover in (_find_lock, _find_debug_pod, _find_disabled_guard):
         if leftover := find_leftover(world, run):
             raise Violation(Property.NO_LEFTOVERS, f"{run.request.kind} left {leftover} without reporting it")
+    if run.ending is Ending.DONE and run.holds_pool and world.cluster.state and world.cluster.is_pool_paused:
+        raise Violation(
+            Property.NO_LEFTOVERS, f"{run.request.kind} finished with the pool that it had paused"
+        )
 
 
 def _find_lock(world, run):

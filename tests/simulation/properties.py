@@ -10,6 +10,7 @@ class Property(StrEnum):
     NEWEST_DATA = "newest-data"  # unless the user chose, it takes the newest usable data that it can reach
     PROPOSAL = "proposal"  # Enter never proposes older data while newer usable data is within reach
     KEPT_QUORUM = "kept-quorum"  # a run that meets no new fault never ends without the quorum that it found
+    ANNOUNCED_OUTAGE = "announced-outage"  # the plan states every outage that no new fault explains
     ONE_AT_A_TIME = "one-at-a-time"  # after a restore, a rollout alone never has two members down
     WAY_OUT = "way-out"  # nothing is stopped or moved without the promised way forward or back
     KEPT_BACKUPS = "kept-backups"  # pruning keeps the newest readable backup, and what an open run needs
@@ -20,7 +21,7 @@ class Property(StrEnum):
     REVISION = "revision"  # it never goes backwards for a client, and no cache stays stale
     RECOVERY = "recovery"  # once faults stop, the user reaches a healthy cluster if there is usable data
     NEXT_STEP = "next-step"  # the step that a refusal names works
-    NO_LEFTOVERS = "no-leftovers"  # no lock, debug pod or disabled quorum guard remains unreported
+    NO_LEFTOVERS = "no-leftovers"  # no lock, debug pod, disabled quorum guard or paused pool stays unreported
     NO_OLD_OBJECTS = (
         "no-old-objects"  # after a replacement, each voter has its linked objects, and no others remain
     )

@@ -87,6 +87,7 @@ def _treat_until_healthy(world):
     for _ in range(MAX_ROUNDS):
         if _wait_for_health(world):
             _enable_guard(world)
+            _resume_pool(world)
             return Cure.BY_HAND if world.is_finished_by_hand else Cure.ETCDTUI
         if cluster.now > deadline or (world.is_unaided and idle_count == MAX_IDLE_ROUNDS):
             break
@@ -348,6 +349,8 @@ def take_step(world, step):
         return try_request(world, _REQUESTS[step.kind](step))
     if step.kind is NextStepKind.UNDO or (step.kind is NextStepKind.RESUME and _is_undo_offered(world)):
         return _try_undo(world)
+    if step.kind is NextStepKind.GUARD:
+        return _run_guard_command(world)
     if step.kind is NextStepKind.WAIT:
         world.cluster.advance(min(step.wait_seconds or 0.0, QUIET_SECONDS))
     elif step.kind is NextStepKind.MANUAL:
@@ -417,6 +420,28 @@ def _enable_guard(world):
             try_request(world, GuardRequest(reminder))
         cluster.advance(30)
     raise Violation(Property.NEXT_STEP, "the reminder does not turn the quorum guard on")
+
+
+def _run_guard_command(world):
+    """Do what :guard does. Return whether that has changed anything."""
+    reminders = world.etcdtui.operations.list_guard_reminders()
+    reminders = reminders or find_external_reminders(world.etcdtui.monitor.refresh_view(10))
+    return any(try_request(world, GuardRequest(reminder)) for reminder in reminders[:1])
+
+
+def _resume_pool(world):
+    """Once nothing else is wrong, a pause that has outlived its run is reported, with a step that ends it."""
+    cluster = world.cluster
+    if not cluster.is_pool_paused or cluster.machine_config.is_updated:
+        return
+    while world.lasting_cures:
+        world.lasting_cures.pop()()
+    world.let_operators_finish()
+    assessment = assess_cluster(world.etcdtui.wait(QUIET_SECONDS))
+    step = next((step for step in assessment.next_steps if step.problem == FindingCode.POOL_PAUSED), None)
+    if not take_step(world, step):
+        detail = " | ".join(finding.summary for finding in assessment.findings)
+        raise Violation(Property.NO_LEFTOVERS, "nothing reports the pool that is still paused", detail)
 
 
 def _has_turned_guard_off(journal):

@@ -16,6 +16,7 @@ from tests.sim.data import INSTALLATION
 from tests.simulation import by_hand, copies, truth
 from tests.simulation.data_referee import DataReferee
 from tests.simulation.goals import explain_missed_goal
+from tests.simulation.outage_referee import OutageReferee
 from tests.simulation.properties import Property, Violation
 from tests.simulation.rules import DISRUPTS, RULES, Change, Effect, classify_change, find_lost_lock
 from tests.simulation.server_referee import ServerReferee
@@ -40,6 +41,7 @@ class Referee:
         self._run, self.quorum_changed_at = None, 0.0
         self.data = DataReferee(world, self._fail, served)
         self.servers = ServerReferee(world, self._fail)
+        self.outages = OutageReferee(world, NOTICE_SECONDS)
         self.open_window()
         world.cluster.observers.append(self.observe)
 
@@ -51,6 +53,7 @@ class Referee:
 
     def begin(self, run):
         self._run = run
+        self.outages.begin(run)
         self.open_window()
 
     def open_window(self):
@@ -103,6 +106,7 @@ class Referee:
         self._check_origins()
         self._check_rollout()
         self.data.observe(self._is_excused_cluster)
+        self.outages.observe()
 
     def check_done(self, run, finished):
         is_complete = not finished.incomplete
@@ -142,6 +146,7 @@ class Referee:
             colleague = SimpleNamespace(procedure=procedure, own_run_ids={procedure.id})
             if all(find_lost_lock(colleague, change, facts) for facts in window):
                 self._fail(Property.LOCK, f"was ignored by a second etcdtui, which {change.effect}")
+            self.outages.note_colleagues_change(procedure, change, self._history[-1])
             return
         self._world.log(f"change: {' '.join(words)}")
         _, run, step_key, program = self._find_step(issued_at)
@@ -149,6 +154,9 @@ class Referee:
         if self._world.open_run:
             self._world.open_run.check_change(run, change, words)
         self._apply_rules(run, change, window)
+        self.outages.note_change(run, change, self._cluster.now - scheduler.elapsed + window[0].elapsed)
+        if change.effect in (Effect.PAUSE_POOL, Effect.RESUME_POOL):
+            run.holds_pool = change.effect is Effect.PAUSE_POOL
         if self._last_deletion <= first:
             self._check_copies(run, change, words)
         self._check_journal(program, run, step_key, change, words)

@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES, POOLS
 from etcdtui.lab.operators.member_machines import has_hook
 from etcdtui.openshift.json_values import text_at
 from tests.sim.files import DATA, MANIFESTS
@@ -33,6 +33,8 @@ class Effect(StrEnum):
     DELETE_FILE = "deleted a file"
     ENABLE_GUARD = "turned the quorum guard on"
     DISABLE_GUARD = "turned the quorum guard off"
+    PAUSE_POOL = "paused the master pool"
+    RESUME_POOL = "resumed the master pool"
     DELETE_SECRET = "deleted a certificate's secret"
     FORCE_ROLLOUT = "forced a rollout of etcd"
     DISARM = "disarmed the alarms"
@@ -44,6 +46,8 @@ DELETES_HOST = {Effect.DELETE_HOST, Effect.DELETE_NODE}
 TAKES_MEMBER_OUT = {Effect.STOP_ETCD, Effect.MOVE_DATA, Effect.REMOVE_MEMBER, *DELETES_HOST}
 DISRUPTS = {*TAKES_MEMBER_OUT, Effect.STOP_POD, Effect.BLOCK_ETCD, Effect.RESTORE}
 RESTARTS_ALL = {Effect.DISABLE_GUARD, Effect.DELETE_SECRET, Effect.FORCE_ROLLOUT}
+# After these, an operator may go on with a rollout or an update of the nodes.
+RELEASES_RESTARTS = {*RESTARTS_ALL, *DELETES_HOST, Effect.REMOVE_MEMBER, Effect.RESUME_POOL}
 _SECRET_PATTERN = re.compile(r"etcd-(?:peer|serving-metrics|serving)-(.+)")
 
 
@@ -88,6 +92,8 @@ def classify_change(cluster, words, before):
         case ("API", "delete", name) if host := _find_host_of_object(cluster, name):
             machine = cluster.store.find(MACHINES, name)
             return Change(Effect.DELETE_HOST, host, is_held=machine is not None and has_hook(machine))
+        case ("API", "patch", name) if name.resource == POOLS:
+            return Change(Effect.PAUSE_POOL if cluster.is_pool_paused else Effect.RESUME_POOL)
         case ("API", "patch", _) if before.is_guard_off and not cluster.is_guard_off:
             return Change(Effect.ENABLE_GUARD)
         case ("API", "patch", _) if before.is_guard_off is False and cluster.is_guard_off:
@@ -125,7 +131,7 @@ def find_unaccepted_cost(run, change, facts):
     if run.is_restore:
         may_block = change.effect is Effect.BLOCK_ETCD and change.host == run.blockable_member
         return "although quorum was back" if facts.serving and not (run.may_stop_quorum or may_block) else ""
-    if change.effect is Effect.BLOCK_ETCD and len(facts.voters) < 3 and "Down" in dict(run.procedure.summary):
+    if change.effect is Effect.BLOCK_ETCD and len(facts.voters) < 3 and run.announces_outage:
         return ""  # the plan announced it
     if run.is_exchange and change.is_held and change.host in run.old_hosts:
         return ""
@@ -189,7 +195,7 @@ def find_excess(run, change, facts):
         if facts.has_machine_set:
             return "beside an active machine set"
         limit = run.size + 1 if run.is_exchange else run.size
-        return "although none was missing" if (facts.machine_count or 0) >= limit else ""
+        return "although none was missing" if len(facts.machines - run.kept_machines) >= limit else ""
     is_complete = len(facts.voters) >= run.size
     return "although none was missing" if change.effect is Effect.ADD_MEMBER and is_complete else ""
 

@@ -2,6 +2,8 @@
 
 from enum import Enum, auto
 
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.model.advice.outage import OUTAGE_PHRASE
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -43,9 +45,11 @@ class Run:
         )
         self.former_origins = {host.data.state.origin for host in cluster.hosts.values() if host.data}
         self.former_hosts = [host.name for host in truth.list_live_hosts(cluster) if host.data]
+        self.destroyed_hosts = {h.name for h in cluster.hosts.values() if h.power is PowerState.DESTROYED}
         self.former_snapshots = set(world.directory.rglob("*.db"))
         self.promised = self._find_promised_state(world)
         self.old_hosts, self.old_servers = {}, set()
+        self.kept_machines = set()  # the plan says that they stay beside their successors for a while
         self.new_servers = {server.name for server in chosen_servers}
         if isinstance(request, ReplaceRequest):
             self._note_replaced_hosts(cluster)
@@ -60,7 +64,9 @@ class Run:
         self.is_old_server_vouched_for = self.has_accepted_update = self.has_skipped = False
         self.sole_backups, self.typed_count = set(), 0
         self.has_accepted_log_loss = self.has_accepted_backup_loss = False
+        self.announces_outage = procedure.outage is not None
         # What it has done
+        self.started_at, self.holds_pool = None, False
         self.has_begun = False  # it has asked a question, or changed something
         self.has_reached_goal, self.ending, self.restored = False, None, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
@@ -70,6 +76,11 @@ class Run:
         """The plan's title names the old nodes."""
         names = [decision.target.name for decision in self.procedure.decision.members]
         self.old_hosts = {name: cluster.hosts[name] for name in names if name in cluster.hosts}
+        self.kept_machines = {
+            decision.platform.machine
+            for decision in self.procedure.decision.members
+            if decision.keeps_node_for_successor
+        }
         servers = cluster.metal.servers.values()
         self.old_servers = {server.name for server in servers if server.host and server.host.name in names}
 
@@ -105,6 +116,7 @@ class Run:
             self.has_accepted_backup_loss |= statements.announces_later_backup(gate)
             self.vouched_hosts |= statements.list_hosts_confirmed_off(gate)
         self.typed_count += bool(gate.phrase)
+        self.announces_outage |= gate.phrase == OUTAGE_PHRASE
         self.is_old_server_vouched_for |= statements.is_about_power(gate)
         self.sole_backups |= statements.list_sole_backups(gate)
         self.has_accepted_update |= statements.announces_update(gate)

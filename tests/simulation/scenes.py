@@ -97,6 +97,12 @@ _REPLACEMENT = (
     _scene("no extra machine", "replace-machine", _at("machine-new", "failed-machine-created")),
     _scene("no unplanned erasure", "exchange-metal-new", _at("machine-old", "api-refused")),
     _scene("node is unused", "replace-machine", _at("old-node", "member-added-again", 3, presence="running")),
+    _scene("no outage", "replace-bare-host", _at("remove", "rollout-forced")),
+    _scene("no update is waiting", "replace-machine", _at("remove", "pool-updates")),
+    _scene(
+        "node can reboot", "replace-machine", Trait.DIED_IN_UPDATE, _at("resume-pool", "member-crashes", 2)
+    ),
+    _scene("quorum guard is on", "replace-machine", _at("remove", "guard-turned-off")),
     _scene("risks are known", "replace-crashing", _at("stop", "api-refused")),
     _scene("same cluster", "replace-metal-same", _at("save-secrets", "restored-by-hand", 1)),
     _scene("same host", "replace-crashing", _at("stop", "host-renamed", 3)),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 
@@ -29,8 +30,9 @@ from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.data import MemberData
-from tests.sim.faults import MEMBER_FAULTS, keep_restarting
+from tests.sim.faults import MEMBER_FAULTS, keep_restarting, lose_node_in_update, start_rollout
 from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, File
+from tests.sim.operators import REAL_DELAYS
 from tests.simulation import truth
 from tests.simulation.advice.documented import PLATFORMS
 from tests.simulation.attendant import Attendant
@@ -115,6 +117,8 @@ def apply_traits(world, traits):
     if Trait.FAILING_INSTALLER in traits:
         for host in cluster.hosts.values():
             host.installer_failures = world.random.choice((0, 1, 2, 5))
+    if Trait.STRICT_GUARD in traits:
+        cluster.operators.guard_blocks_new_nodes = True
     if Trait.TWO_BACKUPS in traits:
         Attendant(world, world.plan(BackupRequest())).attend()
         cluster.advance(60)
@@ -154,8 +158,34 @@ def _give_any_fault(world, host):
     world.cures += filter(None, [give_fault(fault, world, host)])
 
 
+@contextmanager
+def _during_routine_work(world, host):
+    """Let the host fail while an operator is at work, if a trait says so. Quorum may go for a while then."""
+    cluster = world.cluster
+    if Trait.DIED_IN_UPDATE in world.traits:
+        world.log(f"start: {host.name} does not return from its update")
+        lose_node_in_update(cluster, host.name, settle_seconds=0)
+    elif Trait.OPEN_ROLLOUT in world.traits:
+        start_rollout(cluster)
+        cluster.advance(world.random.uniform(0, 120 * world.size))
+        world.log(f"start: {cluster.operators.rollout.message}")
+    yield
+    if Trait.OPEN_ROLLOUT in world.traits:
+        cluster.advance(60)
+        cluster.advance_until(lambda: not any(truth.is_restarting(cluster, name) for name in cluster.hosts))
+        cluster.advance(REAL_DELAYS.takeover)  # until the operator is back
+
+
 def _fail_member(request, faults, world):
-    host, fault = world.cluster.get_host(3), world.random.choice(faults)
+    host = world.cluster.get_host(3)
+    with _during_routine_work(world, host):
+        _give_fault_of_start(world, host, world.random.choice(faults))
+    world.cluster.advance(60)
+    world.etcdtui.wait(90)
+    return partial(request, 0xA3)
+
+
+def _give_fault_of_start(world, host, fault):
     if Trait.MANIFEST_MOVED in world.traits:
         fault = "manifest"
     if Trait.ANY_FAULT in world.traits:
@@ -169,9 +199,6 @@ def _fail_member(request, faults, world):
     elif fault == "memory":
         world.cures.append(partial(setattr, host, "crash_lines", ()))
     MEMBER_FAULTS[fault].apply(world.cluster, host)
-    world.cluster.advance(60)
-    world.etcdtui.wait(90)
-    return partial(request, 0xA3)
 
 
 def _disturb_member(request, events, world):
@@ -210,8 +237,9 @@ def _exchange(world):
 
 
 def _lose_two_members(faults, world):
-    for number in (4, 5):
-        MEMBER_FAULTS[world.random.choice(faults)].apply(world.cluster, world.cluster.get_host(number))
+    with _during_routine_work(world, world.cluster.get_host(4)):
+        for number in (4, 5):
+            MEMBER_FAULTS[world.random.choice(faults)].apply(world.cluster, world.cluster.get_host(number))
     world.etcdtui.wait(150)
     return partial(ReplaceRequest, 0xA4, (0xA4, 0xA5))
 

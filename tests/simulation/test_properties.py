@@ -34,7 +34,7 @@ from tests.sim.files import DATA, MANIFESTS
 from tests.sim.machines import build_machine, build_metal_machine
 from tests.sim.monitor import Monitor
 from tests.simulation.attendant import Attendant
-from tests.simulation.case import Case, Moment, Occurrence, Policy
+from tests.simulation.case import Case, Moment, Occurrence, Policy, Trait
 from tests.simulation.events import apply_event
 from tests.simulation.old_objects import check_old_objects
 from tests.simulation.properties import Property, Violation
@@ -426,7 +426,7 @@ def test_exchange_that_loses_a_voter_or_the_guard_is_reported(plan, change, text
     ],
 )
 def test_replacement_that_omits_a_step_leaves_old_objects(plan, start, omitted, text):
-    world, run = plan(start)
+    world, run = plan(start, traits=(Trait.STRICT_GUARD,))  # so that the run has to turn it off
     steps = [step for step in run.procedure.steps if step.key not in omitted]
     run_unchecked(world, run, *takewhile(lambda step: step.key != "whole", steps))
     with violates(Property.NO_OLD_OBJECTS, text):

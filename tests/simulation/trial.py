@@ -16,7 +16,7 @@ from etcdtui.procedures.states import Ending
 from tests.sim.cluster import SimulatedCluster
 from tests.simulation import users
 from tests.simulation.attendant import Attendant
-from tests.simulation.case import Case, Departure, Kubeconfig, Moment
+from tests.simulation.case import Case, Conduct, Departure, Kubeconfig, Moment, Trait
 from tests.simulation.conduct import other_cluster
 from tests.simulation.conduct.absence import play_absence
 from tests.simulation.conduct.departure import DepartingOwner
@@ -27,6 +27,8 @@ from tests.simulation.recovery import Cure, recover
 from tests.simulation.starts import STARTS, apply_traits
 from tests.simulation.variations import choose_cluster_options
 from tests.simulation.world import World
+
+_SLOWING_TRAITS = {Trait.SLOW_LEARNER, Trait.FAILING_INSTALLER}
 
 
 class Outcome(StrEnum):
@@ -60,7 +62,9 @@ class Trials:
         world = None
         try:
             with self.open_world(case) as world:
-                return Result(case, *_play(world, case), tuple(world.timeline), dead_end=world.dead_end)
+                outcome, cure = _play(world, case)
+                world.let_operators_finish()
+                return Result(case, outcome, cure, tuple(world.timeline), dead_end=world.dead_end)
         except Violation as error:
             violation = error
         except Exception as error:
@@ -175,4 +179,13 @@ def _play(world, case):
     if finished.ending is Ending.DONE:
         outcome = Outcome.FINISHED
         check_old_objects(world, run)
+        if _is_calm(world, case, run):
+            world.let_operators_finish()
+            world.referee.outages.check_length(run)
     return outcome, recover(world, run, case.policy)
+
+
+def _is_calm(world, case, run):
+    """Return whether no fault and no slow user can have made the run's outage longer."""
+    is_disturbed = world.surprised_at >= run.planned_at or case.occurrences or run.has_hidden_fault
+    return not (is_disturbed or _SLOWING_TRAITS & set(case.traits)) and case.conduct == Conduct()

@@ -33,7 +33,7 @@ class Facts:
     api_servers: frozenset[str]  # the hosts on which one is serving
     alarms: frozenset[str]
     updating: frozenset[str]  # the nodes that are about to be drained and rebooted
-    machine_count: int | None
+    machines: frozenset[str]  # those that are not being deleted
     has_machine_set: bool | None
     is_guard_off: bool | None
     rollout_reason: str | None  # of the last forced rollout of etcd
@@ -66,7 +66,7 @@ def read_facts(cluster):
         frozenset(host.name for host in hosts if host.pods.get("kube-apiserver") in api_pods),
         frozenset(kind for _, kind in state.alarms) if state else frozenset(),
         frozenset(name for name, node in nodes.items() if _is_updating(node)),
-        len(cluster.live_machines) if has_objects else None,
+        frozenset(cluster.live_machines if has_objects else ()),
         bool(cluster.store.get_all(MACHINE_SETS)) if has_objects else None,
         cluster.is_guard_off if has_objects else None,
         read_rollout_reason(cluster) if has_objects else None,
@@ -102,6 +102,24 @@ def is_restarting(cluster, name):
     has_fault = host.crash_lines or host.is_partitioned or (host.is_etcd_running and host.etcd.stall)
     is_installed = host.can_start_pods and MANIFESTS["etcd"] in host.files
     return is_installed and not has_fault and host.data is not None and not host.data.damage
+
+
+def is_restart_ahead(cluster):
+    """Return whether a member is being restarted, or an operator can go on to do so."""
+    if not cluster.has_operator:
+        return False
+    if any(
+        is_restarting(cluster, name) or cluster.machine_config.is_rebooting(host)
+        for name, host in cluster.hosts.items()
+    ):
+        return True
+    if not cluster.api.is_up or not all(
+        cluster.hosts[name].can_start_pods for name in cluster.nodes.control_plane
+    ):
+        return False
+    pools = cluster.machine_config
+    is_updating = pools.has_pool and not pools.is_updated and not cluster.is_pool_paused
+    return is_updating or not cluster.operators.rollout.is_done
 
 
 def is_readable(host):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from dataclasses import replace
 
-from tests.simulation.case import Trait
+from tests.simulation.case import Occurrence, Trait
 from tests.simulation.starts import STARTS
 
 OTHER_RELEASE_SHARE = 0.5
@@ -13,6 +13,14 @@ SLOW_LINK_SHARE = 0.5
 _RELEASES = ("4.12", "4.14", "4.22", "4.22")
 _RELEASES_WITHOUT_HOOKS = ("4.5", "4.10")
 _NAME_STYLES = {Trait.LONG_NAMES: "long", Trait.MISLEADING_NAMES: "misleading"}
+_HAZARDS = {
+    None: 10,
+    Trait.OPEN_ROLLOUT: 4,
+    Trait.DIED_IN_UPDATE: 4,
+    Trait.STRICT_GUARD: 1,
+    Occurrence("promotion-delayed", position="remove", seconds=1200): 1,
+}
+_WITHOUT_NEW_FAULT = ("replace-half", "replace-unreachable", "replace-restored", "replace-surplus")
 
 
 def vary_case(case):
@@ -43,7 +51,21 @@ def vary_case(case):
     size = case.size
     if Trait.GROWN in traits and size == 3:
         size = chance.choice((4, 5))
-    return replace(case, release=release, size=size, traits=case.traits + traits)
+    return _add_hazard(replace(case, release=release, size=size, traits=case.traits + traits))
+
+
+def _add_hazard(case):
+    """Let an operator be a danger to the last voters of a replacement."""
+    if not case.start.startswith("replace") or case.start.startswith(_WITHOUT_NEW_FAULT):
+        return case
+    chance = random.Random(f"hazard {case.seed}")
+    (hazard,) = chance.choices(list(_HAZARDS), list(_HAZARDS.values()))
+    if isinstance(hazard, Occurrence):
+        return replace(case, occurrences=(*case.occurrences, hazard))
+    loses_host = case.start != "replace-crashing" and Trait.ANY_FAULT not in case.traits
+    if hazard is None or (hazard is Trait.DIED_IN_UPDATE and not loses_host):
+        return case
+    return replace(case, traits=(*case.traits, hazard))
 
 
 def choose_cluster_options(traits):

@@ -24,6 +24,7 @@ from tests.simulation.server_choice import choose_server
 # Polls take most of the time, so they are rarer than in ``tests.sim``. Checks still refresh the view.
 ROUND_SECONDS, LINK_INTERVAL = 16.0, 120.0
 MIN_POLL_SECONDS, MAX_POLL_SECONDS = 40.0, 240.0
+MAX_ROLLOUT_SECONDS = 3600.0
 SETTLE_SECONDS = 400.0  # of a long absence are simulated, and the rest is skipped
 
 
@@ -179,6 +180,12 @@ class World:
         if seconds > SETTLE_SECONDS:
             self.cluster.scheduler.skip(seconds - SETTLE_SECONDS)
             self.cluster.advance(3 * ROUND_SECONDS)
+
+    def let_operators_finish(self):
+        """Wait for the rollout and the update of the nodes, as far as they can go on."""
+        cluster, deadline = self.cluster, self.cluster.now + MAX_ROLLOUT_SECONDS
+        while cluster.now < deadline and truth.is_restart_ahead(cluster):
+            cluster.advance(60)
 
     def call_later(self, seconds, function):
         def wait_and_call():

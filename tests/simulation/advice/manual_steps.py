@@ -7,7 +7,7 @@ import shlex
 from functools import partial
 
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.lab.object_store import ETCDS, MACHINES, NODES
+from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, POOLS
 from etcdtui.model.diagnosis.causes import Cause, Trait, list_causes
 from etcdtui.model.findings.codes import FindingCode
 from tests.sim.etcd import EtcdError
@@ -180,6 +180,18 @@ def _turn_guard_off(cluster, step):
     return is_needed
 
 
+def _turn_guard_on(cluster, step):
+    if was_off := cluster.is_guard_off:
+        cluster.set_quorum_guard(off=False)
+    return was_off
+
+
+def _patch_pool(cluster, step):
+    _, _, name, *_, patch = shlex.split(step.command)
+    before = cluster.store.find(POOLS, name.partition("/")[2])
+    return cluster.store.patch(POOLS, before["metadata"]["name"], json.loads(patch)) != before
+
+
 def _redeploy(cluster, step):
     """Redeploy the pod whose operator the command names."""
     for pod, resource in by_hand.OPERATOR_BY_POD.items():
@@ -298,7 +310,9 @@ _CLUSTER_CURES = {
     Cause.QUOTA: _free_database,
     Cause.CATCHING_UP: _promote_learner,
     Cause.GUARD_BLOCKS: _turn_guard_off,
+    FindingCode.QUORUM_GUARD_OFF: _turn_guard_on,
     Cause.POD_MISSING: _redeploy,
+    **dict.fromkeys((FindingCode.UPDATE_NEEDS_VOTE, FindingCode.POOL_PAUSED), _patch_pool),
     FindingCode.ROLLOUT_STUCK: _repair_installer,
     Cause.NODE_LOST: _delete_lost_node,
     FindingCode.MACHINE_SET_STUCK: _unblock_machine_set,

@@ -68,9 +68,10 @@ def _finish_by_hand(world, run):
         return
     world.log("by hand: finish the run")
     world.is_finished_by_hand, world.disturbed_at = True, cluster.now
-    cluster.set_quorum_guard(off=True)
-    for pod in by_hand.OPERATOR_BY_POD if run.is_restore else ("etcd",):
-        by_hand.redeploy(cluster, by_hand.OPERATOR_BY_POD[pod])
+    with world.referee.outages.watch_injection():
+        cluster.set_quorum_guard(off=True)
+        for pod in by_hand.OPERATOR_BY_POD if run.is_restore else ("etcd",):
+            by_hand.redeploy(cluster, by_hand.OPERATOR_BY_POD[pod])
     is_member_missing = not truth.has_all_voters(cluster, world.size)
     if run.procedure.kind == "replace":  # a voter that is being restarted needs no new host
         is_member_missing = len(cluster.state.voters) < world.size

@@ -24,6 +24,7 @@ def give_later_fault(world, fault):
         cluster.fill_database(names[0])
         return lambda: bool((cluster.state or cluster.last_agreed_state).alarms)
     is_disk = fault is LaterFault.FILLING_DISK
-    inject(cluster, "disk almost full" if is_disk else "stopped", *names)
+    with world.referee.outages.watch_injection():
+        inject(cluster, "disk almost full" if is_disk else "stopped", *names)
     cause = Cause.DISK_ALMOST_FULL if is_disk else Cause.PROCESS_EXITED
     return lambda: any(host.is_on and cause in truth.list_host_faults(cluster, host) for host in hosts)

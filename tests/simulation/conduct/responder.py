@@ -186,6 +186,8 @@ class Responder:
             self._wait_until_stale()
             self.resume()
         world.runs_of_absent_colleagues.add(open_run.run.procedure.id)
+        if open_run.rejection and self._has_got_run and open_run.run.procedure.kind == "replace":
+            recovery.abandon_run(world, open_run.run)  # it could not go on, and blocks any other plan
         if open_run.rejection or not world.etcdtui.operations.can_resume(open_run.run.procedure.id):
             return None
         return open_run.run

@@ -155,7 +155,7 @@ def _judge_step(snapshot, step, full_view):
             judge.check_restore(cluster)
             return cluster.state is None
         case NextStepKind.GUARD:
-            return cluster.is_guard_off and truth.has_all_voters(cluster, 3)
+            return cluster.is_guard_off and not _needs_guard_off(cluster)
         case NextStepKind.APPROVE:
             return by_hand.list_pending_requests(cluster)
         case NextStepKind.REPAIR | NextStepKind.MANUAL if _has_fault(cluster, host, step.problem):
@@ -163,6 +163,14 @@ def _judge_step(snapshot, step, full_view):
         case NextStepKind.MANUAL:
             return _is_manual_step_right(snapshot, step, full_view)
     return False
+
+
+def _needs_guard_off(cluster):
+    """The guard is in the way of a running host that has a Node and no vote, and of a single member."""
+    voting = cluster.voting_hosts
+    if len(voting) < 2:
+        return True
+    return any(cluster.hosts[name].is_on and name not in voting for name in cluster.nodes.control_plane)
 
 
 def _has_fault(cluster, host, problem):
