@@ -48,14 +48,15 @@ def start_rig():
     for node in NODES:
         nodes.mount_root(node)
         nodes.install_system(node, host_key, authorized)
-        nodes.install_etcd(node, authority)
         nodes.install_kubernetes(node, authority)
+        nodes.save_empty_disk(node)
+        nodes.install_etcd(node, authority)
         nodes.power_on(node)
     wait_for(
         "the nodes", lambda: len(openshift.try_request(f"{API}/api/v1/nodes").get("items", ())) == len(NODES)
     )
     kubectl = Kubectl(PLAN.kubeconfig)
-    kubectl("label", "nodes", "--all", "node-role.kubernetes.io/master=")
+    kubectl("label", "nodes", "--all", openshift.CONTROL_PLANE_LABEL)
     openshift.install_objects(kubectl)
     wait_for("etcd's pods", openshift.are_pods_ready)
     etcd_operator.start_operator(authority)

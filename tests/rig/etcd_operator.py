@@ -20,16 +20,18 @@ from etcdtui.lab.object_store import (
 from etcdtui.lab.operators import conditions
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.etcd import EtcdOperator
+from etcdtui.lab.operators.leader_election import LEASE_NAME
 from etcdtui.lab.operators.pruner import prune_revisions
 from etcdtui.lab.operators.rollout import parse_rollout_status
 from etcdtui.lab.operators.secrets import CertificateSecrets
 from etcdtui.lab.timing import LabDelays
 from tests.rig.layout import API, NODES, PLAN
-from tests.rig.nodes import REVISION, write_etcd_pod
+from tests.rig.nodes import REVISION, install_etcd_resources, write_etcd_pod
 from tests.rig.openshift import RESOURCE, get_pool, request_json, try_request
 from tests.support.waiting import poll_until
 
 STEP_INTERVAL_SECONDS = 1.0
+STEADY_RENEWALS = 5  # of the Lease; together longer than any of the delays
 DELAYS = replace(LabDelays(), install=1.0, settle=3.0, report=3.0, renew=3.0, sign=0.5)
 CLUSTER_OPERATORS = "clusteroperators"
 COLLECTIONS = {
@@ -127,6 +129,8 @@ class EtcdPods:
         return True
 
     def finish_installer(self, node, revision, all_nodes):
+        if not node.ca_file.exists():  # a new host
+            install_etcd_resources(node, self._keyring.ca_bundle)
         for kind, pair in self._pairs.items():
             pair.write(*node.get_certificate_paths(kind))
         write_etcd_pod(node, revision, founding=False)
@@ -172,6 +176,34 @@ def merge_summary(reported, cluster_operator):
         cluster_operator["status"]["conditions"], conditions.summarize_conditions(reported)
     )
     return {**cluster_operator, "status": {"conditions": merged}}
+
+
+def wait_until_steady(condition, timeout):
+    """Wait until the condition has held for so many of the operator's rounds that no revision is due.
+
+    Return the time from which it held. The Lease counts the rounds, so they slow down with the machine.
+    """
+    renewed_at = {}  # when each renewal was first seen
+
+    def has_held():
+        lease = try_request(f"{API}{COLLECTIONS[LEASES]}/{LEASE_NAME}")
+        if lease and condition():
+            renewed_at.setdefault(lease["spec"]["renewTime"], time.monotonic())
+        else:
+            renewed_at.clear()
+        return len(renewed_at) > STEADY_RENEWALS
+
+    poll_until(has_held, lambda: try_request(RESOURCE), timeout=timeout, interval=STEP_INTERVAL_SECONDS)
+    return min(renewed_at.values())
+
+
+def is_idle_without(node):
+    """Whether the operator has dropped this node, and has no rollout to do on the others."""
+    resource = try_request(RESOURCE)
+    if "nodeStatuses" not in resource.get("status", {}):
+        return False
+    status = parse_rollout_status(resource)
+    return status.is_done and node.name not in status.current
 
 
 def is_settled():

@@ -14,6 +14,7 @@ HELM = BUILD / "rig/helm/bin/helm"
 DEBIAN = BUILD / "rig/node"
 MONITORING = BUILD / "rig/monitoring"  # Debian's Prometheus and curl
 UP = BUILD / "rig/up"  # all that a running rig writes
+EMPTY_DISKS = UP / "empty-disks"
 
 BALANCER = "192.0.2.1"
 API = f"https://{BALANCER}:6443"

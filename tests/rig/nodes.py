@@ -20,6 +20,7 @@ from tests.rig.layout import (
     BALANCER,
     BUILD,
     DEBIAN,
+    EMPTY_DISKS,
     ETCD,
     FILES,
     IMAGE,
@@ -39,7 +40,8 @@ REVISION = manifests.INITIAL_REVISIONS["etcd-pod"]
 # These would change the machine, or wait for its hardware.
 MASKED = "sysctl", "binfmt", "modules-load", "random-seed", "remount-fs", "pstore", "firstboot", "repart"
 # As OpenShift sets them for slow platforms.
-TIMING = {"ETCD_HEARTBEAT_INTERVAL": "500", "ETCD_ELECTION_TIMEOUT": "2500"}
+ELECTION_TIMEOUT_MS = 2500
+TIMING = {"ETCD_HEARTBEAT_INTERVAL": "500", "ETCD_ELECTION_TIMEOUT": str(ELECTION_TIMEOUT_MS)}
 # The lab's kubelet tells the pod's script whether it ran before.
 RESTARTS = "[ ! -e /var/log/etcd/started ] || LAB_RESTARTS=1\ntouch /var/log/etcd/started\n"
 # From 4.18, OpenShift's /readyz has no check of etcd. The load balancer and the nodes' clients ask like this.
@@ -83,6 +85,7 @@ def start_daemon(name, *args):
 
 
 def power_on(node):
+    run_command("ip", "link", "set", node.name, "up")
     start_daemon(node.name, FILES / "boot.sh", node.name, node.root)
 
 
@@ -91,15 +94,25 @@ def cut_power(*, removes_images=False):
 
     CRI-O always removes the images too. To save time, the nodes otherwise import theirs while they boot.
     """
-    parents = ",".join((UP / f"{node.name}.pid").read_text() for node in NODES)
-    init_pids = run_command("pgrep", "-P", parents).split()
-    for pid in init_pids:
-        os.kill(int(pid), signal.SIGKILL)
-    poll_until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in init_pids))
+    kill_nodes(*NODES)
     for node in NODES:
         shutil.rmtree(node.local_path("/var/lib/containerd"))
         if removes_images:
             node.local_path(NO_IMAGE_MARKER).touch()
+
+
+def power_off(node):
+    """The link goes first, so that no peer is told that its connections have ended."""
+    run_command("ip", "link", "set", node.name, "down")
+    kill_nodes(node)
+
+
+def kill_nodes(*nodes):
+    parents = ",".join((UP / f"{node.name}.pid").read_text() for node in nodes)
+    init_pids = run_command("pgrep", "-P", parents).split()
+    for pid in init_pids:
+        os.kill(int(pid), signal.SIGKILL)
+    poll_until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in init_pids))
 
 
 def damage_database(node):
@@ -144,17 +157,33 @@ def make_image():
 def mount_root(node):
     upper, work, var = (node.root.parent / name for name in ("upper", "work", "var"))
     for directory in (node.root, upper, work):
-        directory.mkdir(parents=True)
+        directory.mkdir(parents=True, exist_ok=True)
     run_command(
         "mount", "-t", "overlay", "root", f"-olowerdir={DEBIAN},upperdir={upper},workdir={work}", node.root
     )
     # The overlays of containers cannot lie on another one.
-    run_command("cp", "-a", DEBIAN / "var", var)
+    if not var.exists():
+        run_command("cp", "-a", DEBIAN / "var", var)
     run_command("mount", "--bind", var, node.local_path("/var"))
     for directory in (KUBERNETES, OPENSHIFT, ETCD, MONITORING, UP / "image"):
         run_command(
             "mount", "--bind", "--mkdir", "-o", "ro", directory, node.local_path(f"/opt/{directory.name}")
         )
+
+
+def save_empty_disk(node):
+    """Keep a copy of a node that has never booted, and has nothing of etcd."""
+    copy = EMPTY_DISKS / node.name
+    copy.mkdir(parents=True)
+    run_command("cp", "-a", node.root.parent / "upper", node.root.parent / "var", copy)
+
+
+def insert_empty_disk(node):
+    """Discard all files of a node that is off. Its name, address and credentials stay the same."""
+    run_command("umount", "--lazy", node.root)
+    run_command("rm", "-rf", "--one-file-system", node.root.parent)
+    run_command("cp", "-a", EMPTY_DISKS / node.name, node.root.parent)
+    mount_root(node)
 
 
 def write_node_file(node, path, text):
@@ -183,6 +212,7 @@ def install_system(node, host_key, authorized):
         run_command(
             "chroot", node.root, "/usr/sbin/useradd", "-m", "-K", "HOME_MODE=0700", "-s", "/bin/bash", user
         )
+    write_node_file(node, paths.QUOTA_MARKER, str(QUOTA))
     write_private_file(node.local_path("/etc/ssh/host_key"), host_key)
     write_node_file(node, "/etc/ssh/authorized_keys", authorized)
     write_node_file(node, "/opt/crictl/__main__.py", (FILES / "containerd_crictl.py").read_text())
@@ -192,10 +222,15 @@ def install_system(node, host_key, authorized):
 
 
 def install_etcd(node, authority):
-    write_node_file(node, paths.QUOTA_MARKER, str(QUOTA))
-    write_private_file(node.ca_file, authority.pem, 0o644)
+    install_etcd_resources(node, authority.pem)
     for kind in paths.CERTIFICATE_KINDS:
         host_files.issue_etcd_certificate(node, authority, kind).write(*node.get_certificate_paths(kind))
+    write_etcd_pod(node, REVISION, founding=True)
+
+
+def install_etcd_resources(node, ca_bundle):
+    """Write the files that are the same in every revision: the CA and the scripts."""
+    write_private_file(node.ca_file, ca_bundle, 0o644)
     write_node_file(
         node,
         f"{paths.SCRIPTS_DIR}/etcd.env",
@@ -211,7 +246,6 @@ def install_etcd(node, authority):
             '"${LAB_SUDO-}" != "yes"', '"${EUID}" != 0'
         )
         write_node_file(node, f"{paths.BIN_DIR}/{name}", script)
-    write_etcd_pod(node, REVISION, founding=True)
 
 
 def adapt_pod(pod):

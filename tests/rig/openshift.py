@@ -18,6 +18,7 @@ GROUPS = {
     "Infrastructure": "config.openshift.io",
 }
 RESOURCE = f"{API}/apis/operator.openshift.io/v1/etcds/cluster"
+CONTROL_PLANE_LABEL = "node-role.kubernetes.io/master="
 INSTALL_TIME = format_timestamp(time.time() - 30 * 86400)  # a backup of a new cluster asks a question
 
 

@@ -51,6 +51,7 @@ PARTS = (
     Part("rig-restore", ("rig/test_whole_restore.py",)),
     Part("rig-worst-day", ("rig/test_worst_day.py",)),
     Part("rig-power-cut", ("rig/test_power_cut.py",)),
+    Part("rig-replace", ("rig/test_replace",)),
     Part("rig-other", ("rig/",)),
 )
 PART_BY_NAME = {part.name: part for part in PARTS}
