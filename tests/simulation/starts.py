@@ -173,7 +173,7 @@ def _during_routine_work(world, host):
     if Trait.OPEN_ROLLOUT in world.traits:
         cluster.advance(60)
         cluster.advance_until(lambda: not any(truth.is_restarting(cluster, name) for name in cluster.hosts))
-        cluster.advance(REAL_DELAYS.takeover)  # until the operator is back
+        cluster.advance(REAL_DELAYS.takeover + 2 * REAL_DELAYS.report)  # until the operator reports again
 
 
 def _fail_member(request, faults, world):
