@@ -12,6 +12,7 @@ from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.outage import estimate_rollout_outage
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS
 from etcdtui.model.cluster.unread_sources import list_late_locks
 from etcdtui.model.cluster.view import ClusterView
@@ -316,7 +317,8 @@ class Interruptions:
         if self._cluster.read_only and procedure.writes:
             raise make_read_only_error(self._cluster.view().name)
         context = RunContext(self._cluster, build_history(run.entries))
-        return summarize_remaining(procedure, context)
+        procedure = summarize_remaining(procedure, context)
+        return replace(procedure, outage=procedure.outage or estimate_rollout_outage(context.view()))
 
     def list_settled_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
         """List the steps that were done or skipped before the interruption.

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.outage import estimate_rollout_outage
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources, merge_unread_sources
@@ -79,6 +80,7 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
     )
     return replace(
         procedure,
+        outage=procedure.outage or estimate_rollout_outage(context.view),
         unread=merge_unread_sources(procedure.unread, unread),
         openshift_id=get_live_cluster_id(context.view),
     )

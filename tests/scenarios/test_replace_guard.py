@@ -16,6 +16,7 @@ from etcdtui.model.cluster.operators.quorum_guard import (
 )
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.operators import build_redeployment_patch
+from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.api import CLUSTER_VERSIONS
@@ -253,3 +254,15 @@ def test_old_host_that_returns_while_its_node_is_kept_keeps_its_secrets(simulate
     cluster.advance_until(lambda: NODE_3 in cluster.voting_hosts)
     finished = etcdtui.resume(etcdtui.prepared, make_user())
     assert ":retire" in finished.message and not list_written(cluster, "delete")
+
+
+@CI
+def test_any_plan_states_the_outage_of_a_rollout_that_has_reached_the_last_voters(simulate):
+    cluster, etcdtui = simulate(lose_host_in_rollout)
+    cluster.set_quorum_guard(off=True)
+    request = GuardRequest(*find_external_reminders(etcdtui.wait(1)))
+    assert etcdtui.plan(request).outage is None
+    cluster.remove_member(NODE_3)
+    cluster.delete_object(NODES, NODE_3)
+    etcdtui.wait(10)
+    assert "during the open rollout" in etcdtui.plan(request).outage.when

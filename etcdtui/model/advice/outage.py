@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.view import ClusterView
+
 OUTAGE_LABEL = "Outage"
 OUTAGE_PHRASE = "accept outage"  # typed for an outage that a plan cannot avoid
 # For the restart of a voter that quorum needs. Its kubelet waits for the hanging API before it starts etcd.
@@ -30,3 +33,16 @@ def describe_outage(outage: Outage | None) -> str:
     seconds = outage.seconds
     length = f"{round(seconds / 60)} min" if seconds >= 60 else f"{max(10, round(seconds, -1)):.0f} s"
     return f"etcd and the API, for about {length} {outage.when}"
+
+
+def estimate_rollout_outage(view: ClusterView) -> Outage | None:
+    """Return the outage from a rollout that has reached voters which quorum needs, whatever a plan does."""
+    health, operator = assess_cluster_health(view), view.platform.seen_etcd_operator
+    if not health.quorum.has_majority or health.quorum.fault_tolerance:
+        return None
+    voting_names = {row.member.name for row in health.members if row.is_voting}
+    next_nodes = {operator.installing_node} if operator.installing_node else set(operator.nodes_behind)
+    if not next_nodes or not next_nodes <= voting_names:
+        return None
+    count = max(1, len(voting_names.intersection(operator.nodes_behind)))
+    return Outage(count * RESTART_OUTAGE_SECONDS, "in all, during the open rollout")

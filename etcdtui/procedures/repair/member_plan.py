@@ -118,7 +118,9 @@ class RepairRequest:
             cluster.get_layout(host),
         )
         obstacles = member_checks.make_intent(decision).list_obstacles(view)
-        decision = replace(decision, accept=list_risks(obstacles), outage=_estimate_outage(view, decision))
+        decision = replace(
+            decision, accept=list_risks(obstacles), outage=_estimate_outage(view, diagnosis.cause)
+        )
         try:
             decision = repair.decide(cluster, probe, decision)
         except EtcdTuiError as exc:
@@ -145,20 +147,14 @@ def _restarts_etcd(cause: Cause) -> bool:
     return repair is not None and repair.kind in (RepairKind.RESTART_HUNG, RepairKind.RESTART_FROZEN)
 
 
-def _estimate_outage(view: ClusterView, decision: RepairDecision) -> Outage | None:
+def _estimate_outage(view: ClusterView, cause: Cause) -> Outage | None:
     """Return what restarting etcd costs if quorum needs every member."""
-    health, cause = assess_cluster(view).health, decision.cause
-    quorum, operator = health.quorum, view.platform.seen_etcd_operator
+    quorum = assess_cluster(view).health.quorum
     if has_trait(cause, Trait.CERTIFICATE) and quorum.voters == quorum.needed:
         when = "while members restart, because quorum needs all"
         return Outage(quorum.voters * RESTART_OUTAGE_SECONDS, when)
     if _restarts_etcd(cause) and quorum.voters == 1:
         return Outage(RESTART_OUTAGE_SECONDS, "while their only member restarts")
-    voting_names = {row.member.name for row in health.members if row.is_voting}
-    # A rollout may be stuck on the fault that is repaired.
-    if operator.installing_node in voting_names and quorum.has_majority and not quorum.fault_tolerance:
-        count = len(voting_names.intersection(operator.nodes_behind))
-        return Outage(max(1, count) * RESTART_OUTAGE_SECONDS, "in all, during the open rollout")
     return None
 
 

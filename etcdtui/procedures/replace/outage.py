@@ -77,10 +77,6 @@ def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> 
         if any(node.name not in voters for node in get_seen(view.platform.nodes, ())):
             return Forecast(Outage(REBOOT_OUTAGE_SECONDS, f"if the update has already drained {names}"))
         return Forecast(_estimate_reboot(names))
-    if (installing := view.platform.seen_etcd_operator.installing_node) in voters:
-        return Forecast(
-            Outage(RESTART_OUTAGE_SECONDS, f"when the operator restarts {sanitize(installing, 100)}")
-        )
     return None
 
 
