@@ -36,7 +36,7 @@ class MachineConfigOperator:
     def __init__(self, cluster):
         self._cluster, self._store = cluster, cluster.store
         self.events = []
-        self._first_node, self._render_count = None, 1
+        self._first_node, self.configuration_count = None, 1
         self._configurations = {}  # by host: the one on its disk
         self._evicted_at = {}  # by host, while its guard pod is gone
         self._boots_at = {}  # by host, during its reboot
@@ -54,8 +54,8 @@ class MachineConfigOperator:
     def render_configuration(self, first_node=None):
         if self._store.find(POOLS, MASTER_POOL) is None:
             self.create_pool()
-        self._first_node, self._render_count = first_node, self._render_count + 1
-        configuration = {"name": pools.make_config_name(MASTER_POOL, str(self._render_count))}
+        self._first_node, self.configuration_count = first_node, self.configuration_count + 1
+        configuration = {"name": pools.make_config_name(MASTER_POOL, str(self.configuration_count))}
         self._store.patch(POOLS, MASTER_POOL, {"spec": {"configuration": configuration}})
 
     def cancel_boot(self, host):

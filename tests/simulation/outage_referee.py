@@ -34,6 +34,7 @@ class _Brakes:
     objects: frozenset = frozenset()  # the Nodes and Machines
     member_ids: frozenset = frozenset()
     rollout_reason: str | None = None
+    configuration_count: int = 0  # of the master pool
     unregistered: frozenset = frozenset()  # the running hosts whose new Node is going to lift the guard
 
     def is_released_in(self, later):
@@ -43,6 +44,7 @@ class _Brakes:
             (self.is_guard_on and not later.is_guard_on)
             or (self.is_pool_paused and not later.is_pool_paused)
             or not (self.objects <= later.objects and self.unregistered >= later.unregistered)
+            or self.configuration_count != later.configuration_count
             or (self.member_ids, self.rollout_reason) != (later.member_ids, later.rollout_reason)
         )
 
@@ -74,7 +76,11 @@ class OutageReferee:
             self._run = self._disrupter
 
     def note_change(self, run, change, checked_at):
-        if change.effect in RELEASES_RESTARTS:
+        is_left_over = change.effect in (
+            Effect.DELETE_HOST,
+            Effect.DELETE_SECRET,
+        ) and not self._cluster.store.find(NODES, change.host)
+        if change.effect in RELEASES_RESTARTS and not is_left_over:
             self._last_chance_at = checked_at
         if change.effect in DISRUPTS | RELEASES_RESTARTS | {Effect.KILL_API_SERVER}:
             self._disrupter = run
@@ -204,6 +210,7 @@ class OutageReferee:
             frozenset((*((NODES, name) for name in cluster.store.list_names(NODES)), *cluster.live_machines)),
             frozenset(member.id for member in state.members),
             truth.read_rollout_reason(cluster),
+            cluster.machine_config.configuration_count,
             frozenset(h for h in truth.list_live_hosts(cluster) if not cluster.store.find(NODES, h.name)),
         )
 

@@ -34,6 +34,9 @@ CASES = (
     "replace-crashing,4.16,3,ssh,resume,1",
     "replace-crashing,4.19,3,api,resume,2",
     "replace-machine,4.19,5,ssh,resume,1,grown",
+    "replace-machine,4.19,3,ssh,resume,1,died-in-update",
+    "replace-machine,4.19,3,ssh,resume,6,open-rollout",
+    "replace-machine,4.14,3,ssh,resume,1,strict-guard",
     "replace-metal-same,4.19,3,ssh,resume,1",
     "replace-plain-etcd,4.16,3,ssh,resume,1",
 )

@@ -25,6 +25,7 @@ from tests.simulation.server_choice import choose_server
 ROUND_SECONDS, LINK_INTERVAL = 16.0, 120.0
 MIN_POLL_SECONDS, MAX_POLL_SECONDS = 40.0, 240.0
 MAX_ROLLOUT_SECONDS = 3600.0
+ROLLOUT_GAP_SECONDS = 240.0  # within which new certificates start another one
 SETTLE_SECONDS = 400.0  # of a long absence are simulated, and the rest is skipped
 
 
@@ -184,7 +185,12 @@ class World:
     def let_operators_finish(self):
         """Wait for the rollout and the update of the nodes, as far as they can go on."""
         cluster, deadline = self.cluster, self.cluster.now + MAX_ROLLOUT_SECONDS
-        while cluster.now < deadline and truth.is_restart_ahead(cluster):
+        quiet_at = cluster.now
+        while cluster.now < deadline:
+            if truth.is_restart_ahead(cluster):
+                quiet_at = cluster.now + ROLLOUT_GAP_SECONDS
+            elif cluster.now >= quiet_at:
+                return
             cluster.advance(60)
 
     def call_later(self, seconds, function):

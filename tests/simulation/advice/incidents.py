@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.lab.object_store import MACHINES, NODES
-from tests.sim.cluster import NODE_2, NODE_3
-from tests.sim.faults import inject, start_rollout
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.faults import inject, lose_node_in_update, start_rollout
 from tests.sim.files import DATA
 
 UNUSED_PEER_URL = "https://192.168.50.99:2380"
@@ -97,7 +97,30 @@ def fail_installer_for_good(cluster):
     start_rollout(cluster)
 
 
+def lose_host_during_rollout(cluster):
+    """The installer then waits for its Node, while the second node is outdated too."""
+    start_rollout(cluster)
+    cluster.advance_until(lambda: NODE_1 not in cluster.voting_hosts)
+    inject(cluster, "machine gone", NODE_3, settle_seconds=600)
+
+
+def forget_paused_pool(cluster):
+    cluster.start_pool_update()
+    cluster.set_pool_paused(paused=True)
+
+
+def update_one_of_two_voters(cluster):
+    """With the lost Node gone, nothing holds the update back."""
+    lose_node_in_update(cluster, NODE_3, "machine gone")
+    cluster.remove_member(NODE_3)
+    cluster.delete_object(NODES, NODE_3)
+
+
 INCIDENTS = {
+    "host-lost-in-rollout": lose_host_during_rollout,
+    "host-lost-in-update": lambda cluster: lose_node_in_update(cluster, NODE_3, "machine gone"),
+    "update-of-needed-voter": update_one_of_two_voters,
+    "pool-left-paused": forget_paused_pool,
     "installer-keeps-failing": fail_installer_for_good,
     "fourth-node-without-machine": join_host_without_machine,
     "successor-without-machine": join_host_without_machine_as_successor,

@@ -55,6 +55,7 @@ def list_remaining_faults(cluster, size):
             ),
             "a member has different data": any(host.etcd.data.is_diverged for host in hosts),
             "the quorum guard is off": cluster.is_guard_off,
+            "the pool is paused": cluster.is_pool_paused,
             "a rollout is unfinished": not cluster.operators.rollout.is_done,
         }
         faults += [fault for fault, is_present in checks.items() if is_present]
