@@ -69,6 +69,15 @@ class MachineConfigOperator:
         return bool(self._configurations)
 
     @property
+    def has_rebooted_node(self):
+        """Whether a node is between its reboot and the end of its update."""
+        return any(
+            self._configurations[host] != get_annotation(node, CURRENT_CONFIG_ANNOTATION)
+            for host in self._evicted_at
+            if self._cluster.state and (node := self._store.find(NODES, host.name))
+        )
+
+    @property
     def is_updated(self):
         pool = self._find_pool()
         return pool["status"]["configuration"] == pool["spec"]["configuration"]

@@ -111,7 +111,8 @@ class Referee:
     def check_done(self, run, finished):
         is_complete = not finished.incomplete
         missed = explain_missed_goal(self._world, run, is_complete=is_complete)
-        if missed and not (run.has_reached_goal and self._world.event_count):
+        may_be_ruined = self._world.event_count or self._cluster.machine_config.has_rebooted_node
+        if missed and not (run.has_reached_goal and may_be_ruined):
             self._fail(Property.DONE_IS_TRUE, f"ended as done, but {missed}")
         self.data.check_done(run, finished)
         self.servers.check_done(run)

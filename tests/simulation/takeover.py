@@ -41,7 +41,7 @@ CASES = (
     "replace-plain-etcd,4.16,3,ssh,resume,1",
 )
 MOMENTS = ("before", "during", "after")  # the step's action
-OUTCOMES = ("taken over", "not begun", "lost the only backup", "failed")
+OUTCOMES = ("taken over", "not begun", "lost the only backup", "not needed", "failed")
 
 
 class _UnluckyAttendant(Attendant):
@@ -96,6 +96,10 @@ def _play(world, start, index, moment):
     if run.source is Source.BACKUP and not _is_on_a_host(cluster, plan.decision.backup.snapshot.name):
         assert len(cluster.changes) == change_count and "plan again" in finished.message, finished.message
         return "lost the only backup"
+    old_member = plan.kind == "replace" and cluster.last_agreed_state.find_member(run.request.member_id)
+    if finished.ending is Ending.STOPPED and old_member and old_member.name in cluster.voting_hosts:
+        assert not cluster.list_changes("API", "delete"), "the member returned after a deletion"
+        return "not needed"  # the third user has started its host before the run removed it
     assert finished.ending is Ending.DONE, finished.message
     history = build_history(second.journal.read_run(run.procedure.id).entries)
     for step in (step for step in plan.steps if not step.transient):
