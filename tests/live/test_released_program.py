@@ -15,12 +15,15 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
 from etcdtui.model.obstacles.shared_run import find_shared_run
+from etcdtui.openshift import quorum_guard
+from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
+from tests.live.lab_client import LabClient
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
 from tests.live.replacement_runs import (
@@ -183,6 +186,23 @@ def test_replacement_interrupted_in_an_earlier_release_is_finished(released, mon
     run = AutoAnsweredRun(monitor, plan, Journal(state / "journal"))
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.message, run.wait_reasons[-3:])
+    assert_member_replaced(monitor, operations, target)
+    assert before <= read_key_revisions(monitor)
+
+
+@with_release("0.8.0")
+def test_replacement_of_a_lost_host_begun_with_the_guard_off_ends_with_the_guard_on(
+    released, monitor: LabMonitor, state
+):
+    client, before = LabClient(monitor.lab), read_key_revisions(monitor)
+    target = monitor.observe().member(FAILED_NODE).member.id
+    monitor.lab.run_action("destroy-node", FAILED_NODE)
+    run_released_program(released, monitor, state, "replace", FAILED_NODE, until=("old node", "done"))
+    assert quorum_guard.is_disabled(client.get(ETCD_PATH))
+    operations, plan = resume_interrupted_run(monitor, state)
+    AutoAnsweredRun(monitor, plan, Journal(state / "journal")).complete()
+    assert not quorum_guard.is_disabled(client.get(ETCD_PATH))
+    assert_settled(monitor)
     assert_member_replaced(monitor, operations, target)
     assert before <= read_key_revisions(monitor)
 
