@@ -106,6 +106,11 @@ class AutoAnsweredRun:
         )
 
     @property
+    def started_steps(self) -> set[str]:
+        """The keys of the steps that had something to do."""
+        return {e.step for e in self.events if isinstance(e, StepChanged) and e.state is StepState.RUNNING}
+
+    @property
     def wait_reasons(self) -> list[str]:
         """All displayed reasons to wait, in order and without repetitions."""
         return list(dict.fromkeys(e.awaiting for e in self.events if isinstance(e, Progress)))

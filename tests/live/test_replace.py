@@ -70,7 +70,7 @@ def test_lost_machine_is_replaced_with_only_ssh(tmp_path, monkeypatch):
         run = replace_member(monitor, tmp_path)
         assert "Approved: csr-" in run.get_done_message("csr client")
         assert LabClient(lab).list_nodes() == ["masternode1", "masternode2", "masternode4"]
-        assert {"guard off", "secrets"} <= {step.key for step in run.plan.steps}
+        assert "secrets" in run.started_steps and "guard off" not in run.started_steps
         assert list_writers(lab) == {"system:admin"}
         assert before <= read_key_revisions(monitor)
 

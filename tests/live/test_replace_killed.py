@@ -85,7 +85,7 @@ def test_bare_metal_replacement_with_a_dead_bmc_is_resumed_after_the_old_host_an
     run_until_killed(monitor, plan, tmp_path, "machine gone", "work", credentials)
     poll_until(lambda: client.request("GET", f"{HOST_SECRETS_PATH}/master-2-bmc-secret")[0] == 404)
     assert sorted(list_locked_hosts(monitor)) == ["masternode1", "masternode2"]
-    assert is_quorum_guard_off(monitor) and operations.list_guard_reminders()
+    assert not is_quorum_guard_off(monitor) and not operations.list_guard_reminders()
 
     (interruption,) = operations.list_interrupted_runs(query_hosts=False)
     AutoAnsweredRun(monitor, operations.resume(interruption), journal).complete()
