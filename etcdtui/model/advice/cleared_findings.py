@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.measurements.prometheus_data import ALERTS_MAX_AGE_SECONDS
 from etcdtui.model.cluster.platform_facts import ApiPart
@@ -46,6 +47,8 @@ def is_fault_solved(
         return True  # the quorum is back, even if the member that it named is not
     if gone.code is FindingCode.MACHINE_FAILED and _has_failed_machine(view, gone.subject):
         return False  # it is not reported beside more urgent faults
+    if gone.code is FindingCode.NODE_LEAVING and _is_leaving(view, gone.subject):
+        return False  # the finding about its member may have taken its place
     if gone.member_id is None and not gone.subject:
         return not list_failed_members(health)  # some rules are silent beside a failed member
     if gone.member_id is not None and not ((row := health.find_member(gone.member_id)) and row.is_healthy):
@@ -53,6 +56,10 @@ def is_fault_solved(
     return not any(
         finding.severity in URGENT_SEVERITIES and _have_same_subject(finding, gone) for finding in remaining
     )
+
+
+def _is_leaving(view: ClusterView, node: str) -> bool:
+    return any(departure.node == node for departure in find_departures(get_seen(view.platform.nodes, ())))
 
 
 def _has_failed_machine(view: ClusterView, node: str) -> bool:
