@@ -4,6 +4,7 @@ import pytest
 
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_store import ETCDS, NODES, SECRETS
 from etcdtui.model.advice.outage import OUTAGE_PHRASE
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -13,6 +14,7 @@ from etcdtui.model.cluster.operators.quorum_guard import (
     GUARD_OFF_COMMAND,
     GUARD_ON_COMMAND,
     GUARD_REPORT_SECONDS,
+    find_blocked_node,
 )
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.operators import build_redeployment_patch
@@ -266,3 +268,23 @@ def test_any_plan_states_the_outage_of_a_rollout_that_has_reached_the_last_voter
     cluster.delete_object(NODES, NODE_3)
     etcdtui.wait(10)
     assert "during the open rollout" in etcdtui.plan(request).outage.when
+
+
+@CI
+def test_run_that_is_killed_while_it_turns_a_blocking_guard_off_is_resumed(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.operators.guard_blocks_new_nodes = True
+    etcdtui.run(etcdtui.prepared, make_user().kill_at("guard off", StepState.RUNNING))
+    cluster.set_quorum_guard(off=True)
+    cluster.advance_until(lambda: len(cluster.voting_hosts) == 3)
+    assert etcdtui.resume(etcdtui.prepared, make_user()).ending is Ending.DONE
+    assert_complete(cluster)
+
+
+def test_guard_blocks_a_known_node_even_if_it_has_just_become_ready(simulate):
+    cluster, etcdtui = simulate(planned(CRASHING))
+    cluster.remove_member(NODE_3)
+    etcdtui.wait(120)
+    ready = {"type": "Ready", "status": "True", "lastTransitionTime": format_timestamp(cluster.now)}
+    cluster.store.patch(NODES, NODE_3, {"status": {"conditions": [ready]}})
+    assert find_blocked_node(etcdtui.wait(1)).name == NODE_3

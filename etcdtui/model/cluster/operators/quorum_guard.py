@@ -43,13 +43,16 @@ def _is_refusal_of_guard(condition: OperatorCondition) -> bool:
 
 
 def is_blocked_by_guard(view: ClusterView, node: NodeFacts) -> bool:
-    """Return whether the guard still refuses, although the operator has had time to accept this Node.
+    """Return whether the guard refuses, although the operator has had time to accept this Node.
 
-    The only member after a restore has to restart in any case, so there is nothing to wait for.
+    A Node that is older than the refusal has not lifted it, and never will.
     """
-    health = assess_cluster_health(view)
-    has_waited = health.quorum.voters == 1 or view.now - node.ready_changed_at >= GUARD_REPORT_SECONDS
-    return node.ready and has_waited and is_guard_blocking(view.platform.seen_etcd_operator, health)
+    operator = view.platform.seen_etcd_operator
+    if not node.ready or not is_guard_blocking(operator, assess_cluster_health(view)):
+        return False
+    refusals = filter(_is_refusal_of_guard, list_degraded(operator.conditions))
+    is_known = any(0 < node.created_at < (refusal.changed_at or 0.0) for refusal in refusals)
+    return is_known or view.now - node.ready_changed_at >= GUARD_REPORT_SECONDS
 
 
 def find_blocked_node(view: ClusterView) -> NodeFacts | None:

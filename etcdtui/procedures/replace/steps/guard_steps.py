@@ -11,16 +11,26 @@ from dataclasses import replace
 from typing import Final
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.quorum_guard import GUARD_REPORT_SECONDS, is_guard_blocking
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, list_unknown
+from etcdtui.openshift import quorum_guard
+from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
-from etcdtui.procedures.engine.procedure import Gate, Goal, LocalWork, Step, StepContext, pass_with_warnings
+from etcdtui.procedures.engine.procedure import (
+    ApiWrites,
+    Gate,
+    Goal,
+    LocalWork,
+    Step,
+    StepContext,
+    Write,
+    pass_with_warnings,
+)
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.steps import operator_steps
@@ -110,8 +120,9 @@ def make_fallback_steps(decision: ReplaceDecision) -> Iterator[Step]:
         effects=Effect.STARTS_ROLLOUT,
         gate=gate,
         may_need_no_input=True,
-        prechecks=(_check_node_blocked(decision),),
-        already_done=_check_node_accepted(decision),
+        action=_make_fallback_write(decision),
+        prechecks=(_check_state_known(decision),),
+        already_done=_check_unblocked(decision),
     )
 
 
@@ -150,10 +161,24 @@ def _check_outcome_known(context: StepContext, decision: ReplaceDecision) -> Che
 
 
 @deferred
-def _check_node_blocked(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+def _check_state_known(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     result = _check_node_accepted(decision)(context)
-    if get_check_state(result) is CheckState.UNKNOWN:
-        return result
-    if result.allowed:
-        return CheckResult(False, result.reason, code=Refusal.STATE_CHANGED)
-    return CheckResult(True, "The quorum guard is blocking the new node.")
+    return result if get_check_state(result) is CheckState.UNKNOWN else replace(result, allowed=True)
+
+
+@deferred
+def _check_unblocked(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    if quorum_guard.is_disabled(context.get_api_client().get(ETCD_PATH)):
+        return CheckResult(True, "The quorum guard is off.")
+    return _check_node_accepted(decision)(context)
+
+
+def _make_fallback_write(decision: ReplaceDecision) -> ApiWrites:
+    """A resumed step asks again, because the member may have joined or its node failed since."""
+    write, check = Write("patch", ETCD_PATH, quorum_guard.build_disable_patch()), _check_unblocked(decision)
+
+    def list_missing(context: StepContext) -> Iterator[Write]:
+        if get_check_state(check(context)) is CheckState.BROKEN:
+            yield write
+
+    return ApiWrites(list_missing, check, write.argv, write.permissions)
