@@ -232,7 +232,10 @@ def bind_address_claims(world):
 
 
 def unplug_old_hosts(world, run):
-    for host in run.old_hosts.values():
+    """A host whose member is replaced in place stays on."""
+    members = run.procedure.decision.members if run.old_hosts else ()
+    kept_names = {decision.target.name for decision in members if decision.stops_etcd}
+    for host in (host for name, host in run.old_hosts.items() if name not in kept_names):
         world.log(f"by the user: {host.name} is off for good")
         host.power_off(PowerState.DESTROYED)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from enum import StrEnum
 
 from etcdtui.advice_text import find_runnable_command
@@ -354,8 +354,11 @@ def take_step(world, step):
     if step.kind is NextStepKind.WAIT:
         world.cluster.advance(min(step.wait_seconds or 0.0, QUIET_SECONDS))
     elif step.kind is NextStepKind.MANUAL:
+        # The simulated user restarts all API servers at once. Any other outage from advice is etcdtui's.
+        is_users_outage = step.problem == Cause.API_STALE
         try:
-            has_helped = take_manual_step(world.cluster, step) or _uncordon_node(world.cluster, step)
+            with world.referee.outages.watch_injection() if is_users_outage else nullcontext():
+                has_helped = take_manual_step(world.cluster, step) or _uncordon_node(world.cluster, step)
         except Impossible:
             return take_step(world, step.fallback)
         except EtcdError:
