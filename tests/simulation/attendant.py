@@ -180,9 +180,9 @@ class Attendant:
             world.referee.observe()
             return
         if choice is UserChoice.SKIP and len(world.runs) > 1:  # skipping has not helped the first run
-            by_hand.follow_registration_hint(world, question.message)
+            by_hand.follow_registration_hint(world, self._run, question.message)
         if choice in (UserChoice.WAIT, UserChoice.RETRY) and (
-            by_hand.follow_registration_hint(world, question.message)
+            by_hand.follow_registration_hint(world, self._run, question.message)
             or by_hand.hold_operators_back(world, question.message)
             or self._on_delay()
         ):

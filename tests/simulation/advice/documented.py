@@ -72,7 +72,7 @@ def list_exchange_steps(platform):
     if platform == "none":
         return addition | {
             "member-removed": remove_old_member,
-            "drained": lambda cluster: cluster.store.patch(NODES, NODE_3, {"spec": {"unschedulable": True}}),
+            "drained": _drain_old_node,
             "powered-off": lambda cluster: cluster.hosts[NODE_3].power_off(),
             "node-deleted": delete_old_node,
         }
@@ -173,6 +173,12 @@ def delete_old_host(cluster):
 
 def wait_for_fourth_voter(cluster):
     cluster.advance_until(lambda: truth.has_all_voters(cluster, 4))
+
+
+def _drain_old_node(cluster):
+    """A drain takes minutes, in which the operator adds the running host again."""
+    cluster.store.patch(NODES, NODE_3, {"spec": {"unschedulable": True}})
+    cluster.advance_until(lambda: cluster.state and len(cluster.state.members) > 3)
 
 
 def _delete_machine_and_wait(cluster):

@@ -44,6 +44,9 @@ from etcdtui.text import format_duration, join_with_and, sanitize
 NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
 ROLLOUT_OVERDUE_SECONDS = 3600.0  # one takes about ten minutes, and several may follow each other
 INSTALLER_OVERDUE_SECONDS = 1800.0  # by then, the operator has tried about ten times
+NODE_DELETION_CAUTION = (
+    "Deleting the Node lets the rollout restart the last voters, which takes the API down."
+)
 _FIX_ERROR_FIRST = "fix the error that the operator reports"
 
 
@@ -120,6 +123,16 @@ def format_node_deletion_command(name: str) -> str:
     return f"oc delete node {shlex.quote(sanitize(name, 253))}"
 
 
+def warn_of_node_deletion(view: ClusterView) -> str:
+    """Return what has to precede the advice to delete a Node by hand, or "" if that is harmless."""
+    if (
+        view.platform.seen_etcd_operator.nodes_behind
+        and not assess_cluster_health(view).quorum.fault_tolerance
+    ):
+        return NODE_DELETION_CAUTION
+    return ""
+
+
 def advise_binding_claim(claim: str, hints: HintStyle) -> str:
     page = hints.format_help_command("replace")
     return Advice(f"Create an IPAddress, and bind ipaddressclaim {sanitize(claim, 253)} to it. See", page)
@@ -141,11 +154,8 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
             f"Bring {node_name} back, or replace its member", replace_key, ": it still counts toward quorum."
         )
     command = format_node_deletion_command(name)
-    caution = ""
-    if not assess_cluster_health(view).quorum.fault_tolerance:
-        caution = "Without that Node, the rollout restarts the last voters, which takes the API down."
     return Advice(
-        caution,
+        warn_of_node_deletion(view),
         f"If you are rebuilding {node_name}, keep it off and delete it:",
         ShellCommand(command, is_held=True),
     )

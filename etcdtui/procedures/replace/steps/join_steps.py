@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.open_items import warn_of_node_deletion
 from etcdtui.model.cluster.operators.quorum_guard import (
     EXPECTED_REFUSAL_NOTE,
     advise_enabling_by_hand,
@@ -191,6 +192,7 @@ def _advise_on_unready_node(decision: ReplaceDecision, context: StepContext, nod
     if not node.is_kubelet_silent and not _is_older_than_installation(decision, context, node):
         return ""
     return Advice(
+        warn_of_node_deletion(context.view()),
         "A node object that is older than its rebuilt host never becomes Ready. In that case delete "
         "it, then restart the host's kubelet:",
         ShellCommand(f"oc delete node {node.name}", is_held=True),

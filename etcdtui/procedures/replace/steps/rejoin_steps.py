@@ -22,7 +22,7 @@ from etcdtui.model.cluster.storage.key_hashes import HashVerdict
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.obstacles.obstacle import Action
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen, is_absent
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
@@ -209,7 +209,7 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
         obstacles = (
             _describe_blocking_members(decision, view),
             _describe_api_progress(decision, view),
-            _advise_on_old_disk(decision),
+            _advise_on_old_disk(decision, view),
         )
         return CheckResult(False, Advice("No new member yet.", *obstacles))
     if len(rows) > 1 + len(decision.replaced_later) + decision.missing_voter_count:
@@ -254,12 +254,13 @@ def _describe_blocking_members(decision: ReplaceDecision, view: ClusterView) -> 
     return f"The etcd operator adds no member while one is unhealthy: {join_with_and(names)}."
 
 
-def _advise_on_old_disk(decision: ReplaceDecision) -> str:
+def _advise_on_old_disk(decision: ReplaceDecision, view: ClusterView) -> str:
     """Return advice for a rebuilt host whose old data may prevent the operator from adding it."""
     if (
         not decision.platform.operator
         or decision.platform.rebuild is not MachineReplacement.BY_HAND
         or not decision.reusable_name
+        or is_absent(view.platform.find_node(decision.reusable_name))
     ):
         return ""
     return Advice(
