@@ -63,7 +63,7 @@ def test_member_of_a_lost_machine_is_replaced_with_a_new_machine(simulate):
         *("state", "right one", "guard holds", "remove", "old node", "secrets"),
         *("machine old", "machine shown", "machine new"),
         *("host", "csr client", "registers", "csr serving", "node"),
-        *("guard lifts", "guard off", "scale", "csr late", "guard on"),
+        *("guard lifts", "scale", "csr late", "guard on"),
         *("machine gone", "whole", "hash", "static pods", "report"),
     ]
     assert_replaced(cluster, etcdtui)

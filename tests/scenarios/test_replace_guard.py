@@ -109,7 +109,7 @@ def test_guard_stays_on_if_the_blocked_successor_fails_before_the_answer(simulat
     cluster.operators.guard_blocks_new_nodes = True
     etcdtui.run(etcdtui.prepared, make_user().answers("guard off", UserChoice.STOP))
     inject(cluster, OFF, "masternode4")
-    etcdtui.resume(etcdtui.prepared, make_user().leave_at("guard off", StepState.DONE))
+    etcdtui.resume(etcdtui.prepared, make_user().leave_at("guard off", StepState.SKIPPED))
     assert not cluster.is_guard_off
 
 

@@ -122,6 +122,7 @@ def make_fallback_steps(decision: ReplaceDecision) -> Iterator[Step]:
         may_need_no_input=True,
         action=_make_fallback_write(decision),
         prechecks=(_check_state_known(decision),),
+        skip_if=_check_not_needed(decision),
         already_done=_check_unblocked(decision),
     )
 
@@ -164,6 +165,12 @@ def _check_outcome_known(context: StepContext, decision: ReplaceDecision) -> Che
 def _check_state_known(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     result = _check_node_accepted(decision)(context)
     return result if get_check_state(result) is CheckState.UNKNOWN else replace(result, allowed=True)
+
+
+@deferred
+def _check_not_needed(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    result = _check_node_accepted(decision)(context)
+    return replace(result, reason="it blocks no new node.") if result.allowed else result
 
 
 @deferred
