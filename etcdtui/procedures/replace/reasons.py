@@ -62,7 +62,7 @@ def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
 
 def _summarize_update(view: ClusterView, replacement: Replacement) -> str:
     if names := join_with_and(replacement.paused_pools):
-        return f"the {names} pool is paused until the end, so no further node begins"
+        return f"the {names} pool will be paused meanwhile, so no other node begins"
     waiting = list_waiting_pools(view, replacement.members) if can_release_update(replacement.members) else ()
     names = join_with_and([pool.name for pool in waiting])
     return f"the {names} pool is paused already; resume it yourself afterwards" if names else ""
