@@ -28,6 +28,7 @@ from tests.bench import (
     must_gather,
     outage,
     refresh,
+    replacement,
     space,
     startup,
     transfer,
@@ -72,6 +73,7 @@ PARTS = (
     "must-gather",
     "archive",
     *outage.PARTS,
+    replacement.PART,
     *demo.PARTS,
 )
 
@@ -147,6 +149,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from extract.run_benchmark(options.keep or directory / "snapshots", quick)
         if set(parts) & set(outage.PARTS):
             yield from outage.run_benchmark(parts, directory, quick)
+        if replacement.PART in parts:
+            yield from replacement.run_benchmark(quick)
         if set(parts) & set(demo.PARTS):
             yield from demo.run_benchmark(parts, directory, quick)
         if "growth" in parts:

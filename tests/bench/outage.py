@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import os
-import subprocess
-import sys
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from tests.bench.baseline import REPOSITORY
 from tests.bench.report import Result, median
+from tests.bench.rigs import run_on_new_rig
 from tests.support.releases import extract_release
 
 RELEASE = "0.7.0"
-RIG = str(REPOSITORY / "tests/rig/run")
 # The data that is restored, what is measured, and the highest ratio to each other method
 CASE_BY_PART = {
     "outage": ("backup", "from the start of a restore to a write", {"script": 1.0, RELEASE: 0.5}),
@@ -38,13 +36,5 @@ def run_benchmark(parts: Collection[str], directory: Path, quick: bool) -> Itera
 
 
 def measure_on_new_rig(data: str, method: str) -> float:
-    """A new rig is up sooner than the members of a restored one have joined."""
-    env = os.environ | {"ETCD_SNAPSHOT_COUNT": "100"}  # quorum-restore.sh is used only with a raft snapshot
-    with subprocess.Popen([RIG, "up"], env=env, stdout=subprocess.PIPE, text=True) as rig:
-        try:
-            if not any("Ctrl-C" in line for line in rig.stdout):
-                sys.exit("The rig did not start.")
-            argv = [RIG, "enter", "python", "-m", "tests.rig.timed_restore", data, method]
-            return float(subprocess.check_output(argv, text=True))
-        finally:
-            rig.terminate()
+    # quorum-restore.sh is used only with a raft snapshot.
+    return float(run_on_new_rig("tests.rig.timed_restore", data, method, ETCD_SNAPSHOT_COUNT="100"))
