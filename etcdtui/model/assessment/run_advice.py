@@ -70,7 +70,8 @@ class RunAdvice:
 
     def adapt_problem(self, problem: NodeProblem) -> NodeProblem:
         """The run may be waiting for a new member that its host keeps from starting, so that advice stays."""
-        if not problem.keeps_learner_down and self._holds_back(problem.step, problem.node.name):
+        is_own_step = problem.keeps_learner_down and not problem.must_wait
+        if not is_own_step and self._holds_back(problem.step, problem.node.name):
             return replace(problem, step=self.step, must_wait=True)
         return replace(problem, step=self._adapt_step(problem.step))
 
