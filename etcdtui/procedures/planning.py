@@ -82,7 +82,7 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
         procedure,
         outage=procedure.outage or estimate_rollout_outage(context.view),
         unread=merge_unread_sources(procedure.unread, unread),
-        openshift_id=get_live_cluster_id(context.view),
+        openshift_id=get_live_cluster_id(context.view) or procedure.openshift_id,
     )
 
 

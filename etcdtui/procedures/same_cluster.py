@@ -15,6 +15,11 @@ def get_live_cluster_id(view: ClusterView) -> str:
     return "" if view.is_cluster_id_cached else view.openshift.cluster_id
 
 
+def get_confirmed_cluster_id(view: ClusterView) -> str:
+    """Return the cluster ID that the hosts' own data shows, or "". A kubeconfig may be another cluster's."""
+    return view.stored_openshift.cluster_id if view.stored_openshift.version else ""
+
+
 def require_same_cluster(view: ClusterView, kind_name: str, planned_id: str = "") -> None:
     """Raise NotAllowed if the hosts, the kubeconfig and a resumed run are not of one cluster.
 

@@ -91,6 +91,7 @@ class ChosenBackup:
     next_choice: str = ""  # another copy, to use if this one is damaged
     next_backup: str = ""  # the stamp of the backup to use if no copy will do
     skipped: str = ""  # names a newer backup that could not be read, and says why
+    openshift_id: str = ""  # of its cluster; empty if unknown
 
     @property
     def is_verified(self) -> bool:

@@ -96,6 +96,7 @@ def choose_backup_files(
         revision=backup.revision or 0,
         live_keys=manifest.live_keys if manifest else 0,
         version=description.openshift.version if description else "",
+        openshift_id=description.openshift.cluster_id if description else "",
         snapshot=snapshot,
         resources=resources,
         host=copy.location.name if copy.location.is_host else "",

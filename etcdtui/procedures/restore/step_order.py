@@ -193,6 +193,8 @@ def make_restore_procedure(
             outage=estimate_outage(decision, steps),
             conditions=tuple(iter_restore_conditions(decision, steps)),
             incomplete=describe_missing_nodes(decision),
+            # If no host has data left, only the backup says which cluster this is.
+            openshift_id=decision.backup.openshift_id if isinstance(decision, RestoreDecision) else "",
             was_reordered=True,
             action="Start",
             noun="restore",

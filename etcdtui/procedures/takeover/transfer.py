@@ -29,7 +29,7 @@ from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, rebuild_for_resume
-from etcdtui.procedures.same_cluster import get_live_cluster_id, require_same_cluster
+from etcdtui.procedures.same_cluster import get_confirmed_cluster_id, require_same_cluster
 from etcdtui.remote import lock
 from etcdtui.remote.lock import LockClaim, LockReply, LockResult
 from etcdtui.text import sanitize
@@ -86,6 +86,7 @@ def take_over_run(cluster: Cluster, journal: Journal, other: Lock) -> str:
             f"Try etcdtui {sanitize(record.version, 20)}, which wrote it. {_BREAK_HINT}",
             code=Refusal.UNREADABLE_RECORD,
         ) from exc
+    require_same_cluster(cluster.view(), record.kind, procedure.openshift_id)
     locks = {
         host: reply.lock for host, reply in replies.items() if reply.result is LockResult.MINE and reply.lock
     }
@@ -104,7 +105,8 @@ def take_over_run(cluster: Cluster, journal: Journal, other: Lock) -> str:
     _replace_locks(cluster, procedure, entries, other, locks)
     if other.is_abandoned:
         entries.append(JournalEntry("", now, "abandoned", "", {"reason": UNDO_REASON, "for_undo": True}))
-    journal.import_run(replace(procedure, openshift_id=get_live_cluster_id(cluster.view())), entries, now)
+    cluster_id = procedure.openshift_id or get_confirmed_cluster_id(cluster.view())
+    journal.import_run(replace(procedure, openshift_id=cluster_id), entries, now)
     return run_id
 
 
