@@ -58,6 +58,7 @@ class OutageReferee:
         self._last_chance_at = -1.0  # when that run began to check its last change that releases restarts
         self._released_at = -1.0  # by somebody else
         self._hit_at, self._voted_at = {}, {}  # by host
+        self._hidden_hosts = set()  # an event has started them, and only their new Node will show that
         self._injection_count = 0  # of the events that are being applied
         self._voters = self._list_voters()  # when quorum last agreed
         self._api_hosts = self._list_api_hosts()  # at the last observation
@@ -94,6 +95,7 @@ class OutageReferee:
     def watch_injection(self, targets=()):
         """Note whom an event has hit. A fault of one of its ``targets`` may take effect later."""
         members, api_hosts, brakes = self._list_working_hosts(), self._list_api_hosts(), self._read_brakes()
+        with_kubelet = self._list_hosts_with_kubelet()
         self._injection_count += 1
         try:
             yield
@@ -103,11 +105,18 @@ class OutageReferee:
         self._hit_at |= dict.fromkeys(hit | (members & set(targets)), self._cluster.now)
         if brakes.is_released_in(self._read_brakes()):
             self._released_at = self._cluster.now
+        started = self._list_hosts_with_kubelet() - with_kubelet
+        self._hidden_hosts |= {host for host in started & self._read_brakes().unregistered if host.ssh_fault}
 
     # -- Checks
 
     def observe(self):
         cluster, lost = self._cluster, self.recorder.observe()
+        if registered := {
+            h for h in self._hidden_hosts if cluster.state and cluster.store.find(NODES, h.name)
+        }:
+            self._hidden_hosts -= registered
+            self._released_at = cluster.now
         if lost and self._run and not self._injection_count:
             self._judge(lost[0])
         self._api_hosts = self._list_api_hosts()
@@ -191,6 +200,10 @@ class OutageReferee:
             and host.has_valid_certificate("peer")
             and state.find_member(host.etcd.data.member_id)
         }
+
+    def _list_hosts_with_kubelet(self):
+        hosts = truth.list_live_hosts(self._cluster)
+        return {host for host in hosts if host.kubelet == "active" and not host.is_partitioned}
 
     def _list_api_hosts(self):
         """Return the hosts with an API server that serves, or with the only etcd that those can use."""

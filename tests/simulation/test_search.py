@@ -66,6 +66,14 @@ FOUND_BUGS = {
     "only backup on a half-replaced host": "replace-half-metal,4.22,3,api,resume,8700010,"
     "login=new-token,backups=on-host,saved=none,faults=lasting,leaves=declines,at=985,hours=336,"
     "later=stopped-majority,returns=colleague,ipv6,failing-installer,wrong-inspection",
+    "takeover without data on any host": "enter-lost,4.16,3,ssh,resume,10820348,saved=none,leaves=killed,"
+    "at=357,returns=colleague,kubeconfig=other-at-resume,power-cut",
+    "learner beside hosts that must stay off": "enter-outage,4.19,5,ssh,abandon,10820980,backups=local,"
+    "saved=none,faults=lasting,leaves=killed,at=155,hours=72,kubeconfig=other-at-resume,power-cut,"
+    "learner,garbled",
+    "lost host returns unseen": "replace-unreachable,4.16,3,ssh,undo,10821646,login=new-token,saved=none,"
+    "faults=lasting,ipv6,long-names,fault-kubelet:3:0:planning:running:0,"
+    "members-return:0:682:decision:running:0",
     "exchange closed without the API": "exchange-metal-new,4.22,3,ssh,resume,8710052,"
     "backups=on-host,saved=none,faults=lasting,leaves=killed,at=888,hours=72,"
     "kubeconfig=other-at-resume,skips,long-names,late-bmc-error",

@@ -132,6 +132,9 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
         return
     if first.platform.keeps_guard:
         yield Condition("quorum guard is on", check_guard_still_on, releasing)
+        if first.was_host_silent and not (first.platform.bare_metal or first.keeps_node_for_successor):
+            deletion = steps.select(Effect.DELETES_MACHINE)
+            yield Condition("node is down", node_steps.check_host_still_down(first), deletion)
     if first.keeps_node_for_successor:
         releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
     is_accepted = any(risk.key == Refusal.OUTAGE for risk in replacement.accept)

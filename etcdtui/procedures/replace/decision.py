@@ -136,6 +136,7 @@ class ReplaceDecision:
     has_parallel_successors: bool = False
     # The old Node and its Machine are deleted once the new Node is Ready, and hold a rollout back until then.
     keeps_node_for_successor: bool = False
+    was_host_silent: bool = False  # when the plan was made
 
     def format_step_key(self, key: str) -> str:
         """Return the key of this member's step. The steps of all members but the first are numbered."""

@@ -136,6 +136,7 @@ def build_decision(
         beside=can_move_data_out(view, member_host),
         is_mount_unknown=is_data_mount_unknown(view, member_host),
         hostname=find_alias(view, member_host, target.name),
+        was_host_silent=host is not None and host.link.problem is not None,
         has_stopped_pod=case is ReplacementCase.REMOVED
         and platform.rebuild is MachineReplacement.NONE
         and _lacks_manifest(view, host),
