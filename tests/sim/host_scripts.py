@@ -584,7 +584,9 @@ def print_upload_state(shell, path):
 @imitates(upload._APPEND_SCRIPT)
 def append_to_upload(shell, path, offset, length, codecs):
     assert not codecs, "the simulated hosts are nearby"
-    content = _read(shell, f"{path}.part")[: int(offset)] + shell.stdin[: int(length)]
+    # The script creates a part that somebody has deleted, with zeros up to the offset.
+    earlier = (_read(shell, f"{path}.part") or b"")[: int(offset)].ljust(int(offset), b"\0")
+    content = earlier + shell.stdin[: int(length)]
     shell.files[f"{path}.part"] = File(content, shell.cluster.now)
 
 

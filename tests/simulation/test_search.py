@@ -74,6 +74,10 @@ FOUND_BUGS = {
     "lost host returns unseen": "replace-unreachable,4.16,3,ssh,undo,10821646,login=new-token,saved=none,"
     "faults=lasting,ipv6,long-names,fault-kubelet:3:0:planning:running:0,"
     "members-return:0:682:decision:running:0",
+    "upload whose part is deleted": "enter-outage,4.19,3,ssh,resume,10831194,login=dead-balancer,"
+    "backups=local,saved=outdated,faults=lasting,skips,booted,fault-kubelet:1:0:planning:running:0,"
+    "member-crashes:1:79:before:running:20,successor-removed:0:79:before:left:0,"
+    "host-backups-deleted:0:116:command:running:20,read-errors:0:538:question:away:200",
     "exchange closed without the API": "exchange-metal-new,4.22,3,ssh,resume,8710052,"
     "backups=on-host,saved=none,faults=lasting,leaves=killed,at=888,hours=72,"
     "kubeconfig=other-at-resume,skips,long-names,late-bmc-error",
