@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import ClusterView
 
 OUTAGE_LABEL = "Outage"
@@ -37,7 +37,7 @@ def describe_outage(outage: Outage | None) -> str:
 
 def estimate_rollout_outage(view: ClusterView) -> Outage | None:
     """Return the outage from a rollout that has reached voters which quorum needs, whatever a plan does."""
-    health, operator = assess_cluster_health(view), view.platform.seen_etcd_operator
+    health, operator = assess_cluster(view).health, view.platform.seen_etcd_operator
     if not health.quorum.has_majority or health.quorum.fault_tolerance:
         return None
     voting_names = {row.member.name for row in health.members if row.is_voting}
