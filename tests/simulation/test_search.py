@@ -78,6 +78,9 @@ FOUND_BUGS = {
     "backups=local,saved=outdated,faults=lasting,skips,booted,fault-kubelet:1:0:planning:running:0,"
     "member-crashes:1:79:before:running:20,successor-removed:0:79:before:left:0,"
     "host-backups-deleted:0:116:command:running:20,read-errors:0:538:question:away:200",
+    "rollout that waits for quorum": "replace-half-set,4.19,3,ssh,resume,10831574,login=none,"
+    "backups=in-store,saved=outdated,faults=lasting,any-fault,fault-kubelet:2:0:planning:running:0,"
+    "fault-disk-full:2:0:planning:running:0,members-return:0:588:change:killed:0",
     "exchange closed without the API": "exchange-metal-new,4.22,3,ssh,resume,8710052,"
     "backups=on-host,saved=none,faults=lasting,leaves=killed,at=888,hours=72,"
     "kubeconfig=other-at-resume,skips,long-names,late-bmc-error",

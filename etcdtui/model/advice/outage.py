@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 
 OUTAGE_LABEL = "Outage"
@@ -38,6 +39,9 @@ def describe_outage(outage: Outage | None) -> str:
 def estimate_rollout_outage(view: ClusterView) -> Outage | None:
     """Return the outage from a rollout that has reached voters which quorum needs, whatever a plan does."""
     health, operator = assess_cluster(view).health, view.platform.seen_etcd_operator
+    has_operator = view.last_platform.has_etcd_operator is not False
+    if health.level is HealthLevel.NO_QUORUM and health.quorum.voters == 2 and has_operator:
+        return Outage(2 * RESTART_OUTAGE_SECONDS, "more after quorum is back, if a rollout is open")
     if not health.quorum.has_majority or health.quorum.fault_tolerance:
         return None
     voting_names = {row.member.name for row in health.members if row.is_voting}
