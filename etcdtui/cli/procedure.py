@@ -17,6 +17,7 @@ from etcdtui.cli.session import (
     EXIT_OK,
     EXIT_PARTIAL,
     find_member,
+    find_node,
     open_cluster,
     print_access_faults,
     print_refusal,
@@ -85,10 +86,14 @@ def _run_defrag_command(options: argparse.Namespace) -> int:
 
 
 def _run_fix_command(options: argparse.Namespace) -> int:
+    from etcdtui.monitoring.diagnoses import diagnose_members
     from etcdtui.procedures.repair.member_plan import RepairRequest
 
     def make_request(cluster: Cluster) -> PlanRequest:
-        return RepairRequest(find_member(cluster.view(), options.node).id, takes_backup=not options.no_backup)
+        view = cluster.view()
+        if find_node(view, options.node).row is None:  # the refusal names a step, which needs the causes
+            view = diagnose_members(cluster)
+        return RepairRequest(find_member(view, options.node).id, takes_backup=not options.no_backup)
 
     return _run_with_options(options, make_request, needs_metrics=True)
 

@@ -35,6 +35,7 @@ def dry_run(monkeypatch, capsys):
 def test_plan_of_a_half_done_replacement_shows_what_is_done_and_changes_nothing(simulate, dry_run):
     cluster, etcdtui = bare_metal.start(simulate)
     bare_metal.remove_member(cluster)
+    cluster.set_quorum_guard(off=False)  # otherwise a rollout is due, and the plan has an outage to accept
     resources = (BARE_METAL_HOSTS, HOST_SECRETS, MACHINES)
     before = [bare_metal.list_names(cluster, resource) for resource in resources]
     code, text = dry_run(etcdtui, NODE_3)

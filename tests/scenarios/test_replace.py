@@ -285,6 +285,7 @@ def test_dependent_backup_steps_are_skipped_when_no_backup_is_taken(simulate):
         "take": "Skipped: you said no.",
         **dict.fromkeys(("verify", "bring", "prove", "manifest"), "Skipped: no backup was taken."),
         "backup": "Skipped: a good reason",
+        "guard off": "Skipped: it blocks no new node.",
     }
     entries = etcdtui.journal.read_run(plan.id).entries
     assert "Skipped: a good reason" in [e.get_text("sentence") for e in entries if e.step == "backup"]
@@ -362,7 +363,7 @@ def test_replacement_fails_if_the_key_hashes_differ(simulate):
 @CI
 def test_replacement_completes_although_the_leader_moves_and_later_crashes(simulate):
     cluster, etcdtui = simulate(planned(GONE))
-    user = make_user().at("guard off", DONE, lambda: setattr(cluster.etcd.quorum, "leader_id", 0xA2))
+    user = make_user().at("guard holds", DONE, lambda: setattr(cluster.etcd.quorum, "leader_id", 0xA2))
     crashed = []
 
     def crash_leader_beside_learner():

@@ -61,7 +61,7 @@ def turn_guard_off(cluster):
         (
             [remove_member, turn_guard_off],
             "member removed",
-            ["old node", "secrets", "machine old", "machine new"],
+            ["machine new", "old node", "secrets", "machine old"],  # a rollout is due
         ),
         pytest.param(
             [remove_member, delete_node, force_machine_away],
