@@ -144,6 +144,9 @@ class OutageReferee:
         run = self._disrupter or self._run
         if run.announces_outage or self._run.announces_outage:
             return
+        for host in self._list_fallen_hosts():  # each crash of a restart loop is a new fault
+            if host.restart_exit_code is not None and self._explain_absence(host) == _STOP:
+                self._hit_at[host] = self._cluster.now
         since = run.planned_at - self._notice_seconds
         hit = {host for host, time in self._hit_at.items() if time >= since and self._is_current(host)}
         if service is Service.API:
