@@ -24,16 +24,18 @@ class Outage:
 
     seconds: float | None
     when: str
+    stops_etcd: bool = True
 
 
 def describe_outage(outage: Outage | None) -> str:
     if outage is None:
         return "none expected"
+    subject = "etcd and the API" if outage.stops_etcd else "the API"
     if outage.seconds is None:
-        return f"etcd and the API, {outage.when}"
+        return f"{subject}, {outage.when}"
     seconds = outage.seconds
     length = f"{round(seconds / 60)} min" if seconds >= 60 else f"{max(10, round(seconds, -1)):.0f} s"
-    return f"etcd and the API, for about {length} {outage.when}"
+    return f"{subject}, for about {length} {outage.when}"
 
 
 def estimate_rollout_outage(view: ClusterView) -> Outage | None:

@@ -130,7 +130,7 @@ def _estimate_outage(verdict: MaintenanceVerdict, decision: MaintenanceDecision)
     """Such a run is refused at its first step, but its plan must not call the reboot harmless."""
     loses_quorum = verdict.remaining_quorum is not None and not verdict.remaining_quorum.has_majority
     if loses_quorum or any(blocker.code is Refusal.LAST_API_SERVER for blocker in verdict.blockers):
-        return Outage(None, f"for as long as {decision.name} is down")
+        return Outage(None, f"for as long as {decision.name} is down", stops_etcd=loses_quorum)
     return None
 
 

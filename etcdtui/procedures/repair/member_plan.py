@@ -11,7 +11,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.outage import RESTART_OUTAGE_SECONDS, Outage
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.operators.open_items import find_restore_pods
+from etcdtui.model.cluster.operators.open_items import find_restore_pods, list_hosts_without_pod
 from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL
@@ -155,6 +155,9 @@ def _estimate_outage(view: ClusterView, cause: Cause) -> Outage | None:
         return Outage(quorum.voters * RESTART_OUTAGE_SECONDS, when)
     if _restarts_etcd(cause) and quorum.voters == 1:
         return Outage(RESTART_OUTAGE_SECONDS, "while their only member restarts")
+    # A stopped kubelet has not noticed that the manifest of its API server is gone.
+    if view.api_gap is None and len(list_hosts_without_pod(view, "kube-apiserver")) == quorum.voters > 0:
+        return Outage(None, "until the manifest of an API server is back", stops_etcd=False)
     return None
 
 
