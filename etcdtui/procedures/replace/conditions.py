@@ -138,7 +138,8 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
     if first.keeps_node_for_successor:
         releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
     is_accepted = any(risk.key == Refusal.OUTAGE for risk in replacement.accept)
-    if not (is_accepted or first.platform.runs_without_guard):  # otherwise its plan has said so
+    # A plan that runs without the quorum guard does not rely on it, so only the plan predicts its outage.
+    if not (is_accepted or first.platform.runs_without_guard):
         yield Condition(
             "no outage", _check_no_outage(decisions), releasing, reconfirm=_make_outage_gate(decisions)
         )
