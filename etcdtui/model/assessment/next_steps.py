@@ -14,7 +14,7 @@ from etcdtui.model.cluster.operators.quorum_guard import (
 )
 from etcdtui.model.cluster.unread_sources import find_running_lock, list_late_locks
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
+from etcdtui.model.diagnosis.causes import Cause, Trait, find_cause, has_trait
 from etcdtui.model.findings.codes import FindingCode, StepOrder
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 from etcdtui.model.obstacles.shared_run import do_emergencies_come_first, find_shared_run
@@ -103,7 +103,8 @@ def _move_api_steps_forward(steps: list[NextStep]) -> tuple[NextStep, ...]:
 
 def _may_replace(step: NextStep) -> bool:
     is_replacement = step.kind in (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
-    awaits_one = step.kind is NextStepKind.WAIT and has_trait(step.problem, Trait.FATAL_DATA | Trait.GONE)
+    cause = find_cause(step.problem)
+    awaits_one = step.kind is NextStepKind.WAIT and cause is not None and cause.info.can_return.is_lost
     return is_replacement or awaits_one or (step.fallback is not None and _may_replace(step.fallback))
 
 

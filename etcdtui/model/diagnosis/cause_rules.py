@@ -32,12 +32,11 @@ from etcdtui.model.diagnosis import (
 )
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_WITHOUT_API_STEP,
+    CanReturn,
     Cause,
     Confidence,
     Diagnosis,
     RecommendedAction,
-    Trait,
-    has_trait,
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.diagnosis.exchange_rules import needs_machine
@@ -387,7 +386,8 @@ def _diagnose_logged_failure(evidence: Evidence) -> Diagnosis | None:
     """While nothing restarts etcd, its log still names a fault of the host after that was repaired."""
     diagnosis, own_host = exit_rules.diagnose_fatal_log_message(evidence), evidence.probe.own_host
     is_restarted = not evidence.kubelet_problem and not (own_host and own_host.has_manifest is False)
-    return diagnosis if diagnosis and (is_restarted or has_trait(diagnosis.cause, Trait.FATAL_DATA)) else None
+    is_fatal = diagnosis is not None and diagnosis.cause.info.can_return is CanReturn.FATAL_DATA
+    return diagnosis if is_restarted or is_fatal else None
 
 
 def _find_host_condition(cause: Cause, evidence: Evidence) -> Diagnosis | None:

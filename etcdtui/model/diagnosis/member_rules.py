@@ -40,14 +40,6 @@ from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
 from etcdtui.model.diagnosis.slowness.next_leader import find_faster_leader
 from etcdtui.text import sanitize
 
-_CAUSES_A_PROFILE_MAY_CHANGE = {
-    *list_causes(Trait.SLOW),
-    Cause.HEALTHY,
-    Cause.HUNG,
-    Cause.NO_QUORUM,
-    Cause.CATCHING_UP,
-}
-
 
 @cache_per_view
 def diagnose_all_members(view: ClusterView) -> Mapping[int, tuple[DiagnosisReport | None, ...]]:
@@ -142,7 +134,7 @@ def is_diagnosis_final(
         return True
     evidence = Evidence(view, health, row, probe)
     diagnosis = determine_cause(evidence)
-    if profiling and diagnosis.cause in _CAUSES_A_PROFILE_MAY_CHANGE:
+    if profiling and has_trait(diagnosis.cause, Trait.SLOW | Trait.MAY_HIDE_SLOWNESS):
         return False
     host_result_pending = probe.own_host is None and probe.own_host_problem is None
     if (

@@ -11,13 +11,12 @@ from etcdtui.model.cluster.operators.open_items import format_node_deletion_comm
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis.causes import (
+    CanReturn,
     Cause,
     Confidence,
     Diagnosis,
     RecommendedAction,
-    Trait,
     format_default_step,
-    has_trait,
 )
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.exit_rules import diagnose_fatal_log_message
@@ -58,7 +57,7 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     if (
         node
         and (failure := diagnose_fatal_log_message(evidence))
-        and not has_trait(failure.cause, Trait.FATAL_DATA)
+        and failure.cause.info.can_return is not CanReturn.FATAL_DATA
     ):
         summary = f"the new member on {node.name} cannot start: {failure.log_entries[0].description}"
         return replace(failure, summary=summary)

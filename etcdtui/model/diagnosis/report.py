@@ -6,10 +6,16 @@ from dataclasses import dataclass
 
 from etcdtui.advice_text import Advice, attach_command
 from etcdtui.model.cluster.probes.probe import LogSignature
-from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, RecommendedAction, capitalize_summary
+from etcdtui.model.diagnosis.causes import (
+    Cause,
+    Confidence,
+    Culprit,
+    RecommendedAction,
+    ReversibleCause,
+    capitalize_summary,
+)
 from etcdtui.model.diagnosis.host_evidence_text import HostObservation
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus
-from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.model.sources.evidence_rows import EvidenceRows, make_rows
 from etcdtui.text import join_with_and
 

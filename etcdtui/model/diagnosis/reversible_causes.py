@@ -10,10 +10,10 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from enum import Enum, StrEnum, auto
+from enum import Enum, auto
 
 from etcdtui.advice_text import Advice
-from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction, ReversibleCause
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.membership.members import parse_url_host
 from etcdtui.model.sources.evidence_rows import EvidenceRow
@@ -22,19 +22,6 @@ from etcdtui.text import format_duration, join_with_and
 # An older edit is not blamed, because the kubelet applies an edit at once.
 MAX_MANIFEST_EDIT_AGE_SECONDS = 7 * 86400.0
 IRREVERSIBLE_ACTIONS = (RecommendedAction.REPLACE, RecommendedAction.REMOVE)
-
-
-class ReversibleCause(StrEnum):
-    """An explanation that needs no replacement. The values appear in JSON output."""
-
-    MOUNT = "mount"
-    READ_ONLY = "read-only filesystem"
-    PERMISSIONS = "permissions"
-    HOSTNAME = "host name"
-    ADDRESS = "address"
-    MEMORY = "memory"
-    RUNTIME = "container runtime"
-    CONFIGURATION = "configuration"
 
 
 class CheckOutcome(Enum):
@@ -60,28 +47,6 @@ _REQUIRED_CHECKS = (
     ReversibleCause.MEMORY,
     ReversibleCause.RUNTIME,
 )
-# Each check looks for one form of a fault. Under these diagnoses, passing it does not clear the whole topic.
-_TOPICS_BY_CAUSE = {
-    Cause.NOT_MOUNTED: (ReversibleCause.MOUNT, ReversibleCause.READ_ONLY, ReversibleCause.PERMISSIONS),
-    Cause.WRITE_DENIED: (ReversibleCause.MOUNT, ReversibleCause.READ_ONLY, ReversibleCause.PERMISSIONS),
-    Cause.FILESYSTEM_ERROR: (ReversibleCause.MOUNT, ReversibleCause.READ_ONLY),
-    Cause.WRONG_HOSTNAME: (ReversibleCause.HOSTNAME,),
-    Cause.ADDRESS_MISSING: (ReversibleCause.ADDRESS,),
-    Cause.ADDRESS_REUSED: (ReversibleCause.ADDRESS,),
-    Cause.PORT_TAKEN: (ReversibleCause.ADDRESS,),
-    Cause.OUT_OF_MEMORY: (ReversibleCause.MEMORY,),
-    Cause.SHORT_OF_MEMORY: (ReversibleCause.MEMORY,),
-    Cause.HOST_OVERLOADED: (ReversibleCause.MEMORY,),
-    Cause.RESOURCE_LIMIT: (ReversibleCause.CONFIGURATION,),
-    Cause.RUNTIME_DOWN: (ReversibleCause.RUNTIME,),
-    Cause.BOOT_WAITING: (ReversibleCause.RUNTIME,),
-    Cause.IMAGE_PULL_FAILING: (ReversibleCause.RUNTIME,),
-    Cause.POD_BLOCKED: (ReversibleCause.RUNTIME, ReversibleCause.CONFIGURATION),
-    Cause.KUBELET_FAILING: (ReversibleCause.CONFIGURATION,),
-    Cause.MISCONFIGURED: (ReversibleCause.CONFIGURATION,),
-    Cause.MANIFEST_MISSING: (ReversibleCause.CONFIGURATION,),
-    Cause.CERTIFICATE_FILES: (ReversibleCause.PERMISSIONS, ReversibleCause.CONFIGURATION),
-}
 _COMMAND_BY_CHECK = {
     ReversibleCause.MOUNT: "findmnt -T {disk}; systemctl --failed; lsblk -f",
     ReversibleCause.HOSTNAME: "hostnamectl",
@@ -230,7 +195,7 @@ def list_ruled_out_causes(evidence: Evidence, diagnosis: Diagnosis) -> tuple[Rev
     if evidence.row.is_current or not evidence.host_was_inspected or evidence.row.host is None:
         return ()
     open_causes = (diagnosis.cause, *diagnosis.alternative_causes)
-    involved = {topic for cause in open_causes for topic in _TOPICS_BY_CAUSE.get(cause, ())}
+    involved = {topic for cause in open_causes for topic in cause.info.reversible_topics}
     if check_read_only(evidence).outcome is CheckOutcome.FOUND:
         involved.add(ReversibleCause.MOUNT)
     return tuple(

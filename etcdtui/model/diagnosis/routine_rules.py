@@ -16,7 +16,7 @@ from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, Pla
 from etcdtui.model.cluster.probes.probe import StartupPhase
 from etcdtui.model.cluster.probes.restart_loop import CLEAN_EXIT_CODES
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, Diagnosis
+from etcdtui.model.diagnosis.causes import Cause, Diagnosis, RoutineWork, find_cause
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.reversible_causes import check_memory
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
@@ -30,13 +30,6 @@ BOOT_SECONDS = 300.0  # until a host has started its container runtime and its k
 NEW_POD_WITHOUT_API_SECONDS = 270.0
 _TIME_PRECISION_SECONDS = 1.0  # a start this close to a new manifest may still be that of the old pod
 _REBOOT_EXIT_CODE = 255  # what the runtime reports for a container that was running before the boot
-
-# What the other rules conclude during a restart of etcd, and during a reboot.
-_RESTART_CAUSES = frozenset({Cause.UNKNOWN, Cause.STOPPING, Cause.STARTING, Cause.HUNG, Cause.CUT_OFF})
-_REBOOT_CAUSES = _RESTART_CAUSES | {Cause.NODE_DOWN, Cause.NETWORK, Cause.HOST_OVERLOADED}
-_SERVICE_CAUSES = frozenset(
-    {Cause.PROCESS_EXITED, Cause.RUNTIME_DOWN, Cause.BOOT_WAITING, Cause.KUBELET_FAILING}
-)
 
 
 def diagnose_shutdown(evidence: Evidence) -> Diagnosis | None:
@@ -92,7 +85,7 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
 
 def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKNOWN) -> Diagnosis | None:
     """Return the rollout or reboot that explains the apparent cause, if all other members are voting."""
-    row, name = evidence.row, evidence.name
+    row, name, explained_by = evidence.row, evidence.name, apparent_cause.info.explained_by
     if not _is_only_member_away(evidence.health, row):
         return None
     node, operator = _read_routine_facts(evidence.view, row)
@@ -102,10 +95,10 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
     if (node.update is NodeUpdate.RUNNING or node.cordoned) and node.update is not NodeUpdate.FAILED:
         # While the Node is Ready, only the pod records since when the member has been away.
         seconds_waited = max(seconds_away, count_pod_unready_seconds(evidence.view, node.name))
-        if apparent_cause in (*_SERVICE_CAUSES, Cause.HUNG):
+        if RoutineWork.BOOT in explained_by:
             is_expected = _may_be_booting(evidence) or seconds_waited < SHUTDOWN_SECONDS
         else:
-            is_expected = apparent_cause in _REBOOT_CAUSES
+            is_expected = RoutineWork.REBOOT in explained_by
         # A failure comes a little before the moment at which the member is seen to be away.
         seconds_of_work = min(seconds_waited + SHUTDOWN_SECONDS, evidence.host_evidence.uptime or math.inf)
         is_expected = is_expected and not _has_failed_within(evidence, seconds_of_work)
@@ -119,7 +112,7 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
     if seconds_of_work >= Cause.ROLLOUT.info.wait_seconds or _has_failed_within(evidence, seconds_of_work):
         return None
     is_installing = isinstance(operator, EtcdOperatorFacts) and operator.installing_node == node.name
-    if is_installing and node.ready and apparent_cause in _RESTART_CAUSES:
+    if is_installing and node.ready and RoutineWork.ROLLOUT in explained_by:
         reason = "the etcd operator is installing a new revision, which restarts every member in turn"
         return Diagnosis(
             Cause.ROLLOUT, f"etcd on {name} is restarting in a rollout", make_rows("Rollout", reason)
@@ -164,7 +157,8 @@ def list_unread_routine_facts(
     view: ClusterView, health: ClusterHealth, row: MemberHealth, apparent_cause: str
 ) -> tuple[Unknown, ...]:
     """Return what was not read, and could show that a rollout or a reboot explains the apparent cause."""
-    if apparent_cause not in _REBOOT_CAUSES | _SERVICE_CAUSES or not _is_only_member_away(health, row):
+    cause = find_cause(apparent_cause)
+    if cause is None or not cause.info.explained_by or not _is_only_member_away(health, row):
         return ()
     return list_unknown(*_read_routine_facts(view, row))
 

@@ -12,7 +12,7 @@ from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
 from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
+from etcdtui.model.diagnosis.causes import Cause, OnRestart
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind
@@ -214,7 +214,7 @@ def require_restartable_peers(situation: Situation) -> Iterator[Obstacle]:
     """A rollout would stop for good at a member that cannot be restarted."""
     for row in situation.peers:
         for report in diagnose_all_members(situation.view).get(row.member.id, ()):
-            if row.is_voting and report and has_trait(report.cause, Trait.PREVENTS_RESTART):
+            if row.is_voting and report and report.cause.info.on_restart is OnRestart.STAYS_DOWN:
                 reason = f"{row.member.label} cannot be restarted ({report.summary})"
                 hint = cite_hint("Deal with that first", situation.diagnosis_hint)
                 yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint, (row.member.id,))

@@ -9,7 +9,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Trait, has_trait
+from etcdtui.model.diagnosis.causes import OnRestart
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.text import join_with_and
@@ -18,9 +18,10 @@ from etcdtui.text import join_with_and
 def find_imminent_failure(view: ClusterView, row: MemberHealth) -> DiagnosisReport | None:
     """Return why a member that still votes may fail at any moment. Most causes need a probe in the view."""
     reports = diagnose_all_members(view).get(row.member.id, ()) if row.is_voting else ()
-    return next(
-        (report for report in reports if report and has_trait(report.cause, Trait.ENDANGERS_VOTE)), None
-    )
+    for report in reports:
+        if report and report.cause.info.on_restart is OnRestart.ALREADY_AT_RISK:
+            return report
+    return None
 
 
 def compute_dependable_quorum(view: ClusterView, without: int | None = None) -> Quorum:

@@ -22,7 +22,7 @@ from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
+from etcdtui.model.diagnosis.causes import CanReturn, Cause, OnRestart, RecommendedAction, Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.missing_member_rules import diagnose_membership
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -127,7 +127,9 @@ def _can_repair_despite(problem: NodeProblem, earlier: NodeProblem) -> bool:
     if problem.step.kind is not NextStepKind.REPAIR or earlier.step.kind is NextStepKind.REPAIR:
         return False
     row = problem.node.row
-    if row is None or earlier.cause is None or has_trait(earlier.cause, Trait.HOST_DOWN | Trait.GONE):
+    if row is None or earlier.cause is None:
+        return False
+    if earlier.cause.info.can_return in (CanReturn.HOST_DOWN, CanReturn.GONE):
         return False
     if row.is_healthy and has_trait(earlier.cause, _SURVIVES_RESTART):
         return True
@@ -295,11 +297,8 @@ def _rate_urgency(problem: NodeProblem) -> _Urgency:
         return _Urgency.KEEP_VOTE
     if not row.is_voting:
         return _Urgency.REPAIR_FAILED_MEMBER if kind is NextStepKind.REPAIR else _Urgency.ATTEND_FAILED_MEMBER
-    return (
-        _Urgency.REPAIR_VOTER
-        if not row.is_healthy or has_trait(problem.cause, Trait.PREVENTS_RESTART)
-        else _Urgency.IMPROVE
-    )
+    stays_down = problem.cause is not None and problem.cause.info.on_restart is OnRestart.STAYS_DOWN
+    return _Urgency.REPAIR_VOTER if not row.is_healthy or stays_down else _Urgency.IMPROVE
 
 
 def _find_culprit_problem(problem: NodeProblem, ready: Sequence[NodeProblem]) -> NodeProblem | None:

@@ -8,7 +8,7 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
+from etcdtui.model.diagnosis.causes import Cause, OnRestart
 from etcdtui.model.diagnosis.report import DiagnosisReport
 
 
@@ -42,7 +42,8 @@ class NodeProblem:
         return (
             self.node.row is not None
             and self.node.row.is_voting
-            and has_trait(self.cause, Trait.ENDANGERS_VOTE)
+            and self.cause is not None
+            and self.cause.info.on_restart is OnRestart.ALREADY_AT_RISK
         )
 
     @property

@@ -15,10 +15,16 @@ from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait, list_causes
+from etcdtui.model.diagnosis.causes import (
+    CanReturn,
+    Cause,
+    RecommendedAction,
+    ReversibleCause,
+    Trait,
+    has_trait,
+)
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.report import DiagnosisReport
-from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
 
 if TYPE_CHECKING:
@@ -36,10 +42,12 @@ class Prospect(IntEnum):
     LOST = 5
 
 
-_PROSPECT_BY_CAUSE = {
-    **dict.fromkeys(list_causes(Trait.FATAL_DATA | Trait.GONE), Prospect.LOST),
-    **dict.fromkeys(list_causes(Trait.HOST_DOWN), Prospect.HOST_DOWN),
-    **dict.fromkeys(list_causes(Trait.DATA_UNCERTAIN), Prospect.DATA_UNCERTAIN),
+_PROSPECT_BY_RETURN = {
+    CanReturn.WITH_ITS_DATA: None,
+    CanReturn.DATA_UNCERTAIN: Prospect.DATA_UNCERTAIN,
+    CanReturn.HOST_DOWN: Prospect.HOST_DOWN,
+    CanReturn.FATAL_DATA: Prospect.LOST,
+    CanReturn.GONE: Prospect.LOST,
 }
 
 
@@ -127,7 +135,7 @@ def _assess_cause(diagnosis: DiagnosisReport | None) -> Prospect | None:
     """Return the prospect that follows from the cause alone, if any does."""
     if diagnosis is None:
         return None
-    prospect = _PROSPECT_BY_CAUSE.get(diagnosis.cause)
+    prospect = _PROSPECT_BY_RETURN[diagnosis.cause.info.can_return]
     if prospect is Prospect.LOST and diagnosis.may_need_replacement:
         return Prospect.DATA_UNCERTAIN  # a reversible cause has not been ruled out
     return prospect

@@ -38,13 +38,6 @@ from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.unknown import get_seen
 
 MAX_DELAY_AMPLIFICATION = 4  # A request may wait for several slow steps of another member in a row.
-_CAUSES_EXPLAINED_BY_WRITES = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.COMPACTING, Cause.SLOW)
-_SHARED_PARTS_BY_CAUSE = {
-    Cause.SLOW_DISK: "their storage, or a job that runs on every host",
-    Cause.SHORT_OF_CPU: "their hypervisor, or a job that runs on every host",
-    Cause.SHORT_OF_MEMORY: "the size of the hosts, or a job that runs on each",
-    Cause.SLOW: "load from clients, their storage, their hypervisor or the network",
-}
 
 
 def find_shared_cause(view: ClusterView) -> Cause | None:
@@ -79,7 +72,7 @@ def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
             diagnoses[member.id] = diagnose_from_history(member)
     diagnoses = _mark_indirectly_slowed(diagnoses, members)
     if shared_cause := _get_shared_cause(diagnoses, len(members)):
-        step = f"Look for a cause that all members share, such as {_SHARED_PARTS_BY_CAUSE[shared_cause]}"
+        step = f"Look for a cause that all members share, such as {shared_cause.info.shared_suspects}"
         return {member_id: replace(diagnosis, step=step) for member_id, diagnosis in diagnoses.items()}
     return diagnoses
 
@@ -90,7 +83,7 @@ def _get_shared_cause(diagnoses: Mapping[int, Diagnosis], member_count: int) -> 
     is_certain = all(diagnosis.confidence is Confidence.CERTAIN for diagnosis in diagnoses.values())
     if is_certain and causes == {Cause.SHORT_OF_CPU}:
         return None  # only a CPU limit makes that certain, and it leaves nothing to look for
-    return causes.pop() if is_shared and causes <= _SHARED_PARTS_BY_CAUSE.keys() else None
+    return causes.pop() if is_shared and all(cause.info.shared_suspects for cause in causes) else None
 
 
 def _list_own_causes(member: ProfiledMember, members: Sequence[ProfiledMember]) -> list[Diagnosis]:
@@ -215,7 +208,8 @@ def _is_slowed_by_load(
     if diagnosis is None or not _is_delay_explained(member, loaded):
         return False
     if diagnoses[loaded.id].cause is Cause.WRITE_LOAD:
-        return diagnosis.cause in _CAUSES_EXPLAINED_BY_WRITES and not _is_independent_cause(diagnosis)
+        may_follow = has_trait(diagnosis.cause, Trait.MAY_FOLLOW_WRITE_LOAD)
+        return may_follow and not _is_independent_cause(diagnosis)
     # Reads reach the other members only through raft, and through hardware that the hosts share.
     has_own_fault = member.has_failed or any(symptom.is_local for symptom in member.harm.severe_symptoms)
     return diagnosis.cause is Cause.SLOW and not has_own_fault

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from etcdtui.model.cluster.disruption import Disruption
-from etcdtui.model.diagnosis.causes import Cause, classify_cause
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     OPEN_RESTORE_KEY,
@@ -165,7 +165,7 @@ def _add_stage(stages: list[FindingEvent], change: FindingEvent) -> None:
 
 def _classify(finding: Finding) -> Disruption:
     if finding.code in _MEMBER_CODES and finding.member_id is not None:
-        kind = classify_cause(finding.cause)
+        kind = finding.cause.info.disruption if finding.cause else Disruption.MEMBER_AWAY
         is_learner = finding.alert is None  # its absence raises none
         if is_learner and kind in (*_SYMPTOMS, Disruption.MEMBER_RESET):
             return Disruption.MEMBERSHIP

@@ -19,7 +19,7 @@ from etcdtui.model.cluster.storage.surviving_data import (
     find_current_database,
 )
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
+from etcdtui.model.diagnosis.causes import CanReturn, Cause
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import EndpointStatus, Member, MemberList
@@ -228,7 +228,7 @@ def _make_survivor(
         is_stored_as_learner = disk.position is not None and name in disk.position.learners
         return replace(
             survivor,
-            cannot_start=diagnosis is not None and has_trait(diagnosis.cause, Trait.FATAL_DATA),
+            cannot_start=diagnosis is not None and diagnosis.cause.info.can_return is CanReturn.FATAL_DATA,
             needs_new_log=diagnosis is not None and _may_crash_on_log(diagnosis),
             is_learner=is_stored_as_learner or (member is not None and member.learner),
         )

@@ -32,7 +32,7 @@ from etcdtui.model.cluster.probes.probe import (
     StartupPhase,
 )
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import CAUSES, RepairKind
+from etcdtui.model.diagnosis.causes import CauseInfo, RepairKind
 from etcdtui.model.diagnosis.member_rules import diagnose_member, is_diagnosis_final
 from etcdtui.model.diagnosis.report import (
     Cause,
@@ -912,11 +912,17 @@ def test_any_probe_result_gives_a_report_that_fits_a_line_and_has_safe_advice(
         assert report.cause not in (Cause.MACHINE_GONE, Cause.NODE_DOWN, Cause.CANNOT_PROBE)
 
 
-def test_every_cause_has_a_remedy():
-    assert set(CAUSES) == set(Cause)
+def test_no_two_causes_share_a_code():
+    """The second would silently become another name of the first, and lose its row."""
+    assert list(Cause.__members__) == [cause.name for cause in Cause]
 
 
-@pytest.mark.parametrize("info", [info for info in CAUSES.values() if info.finding_code])
+def test_row_of_a_cause_must_answer_the_safety_questions():
+    with pytest.raises(TypeError, match="'can_return', 'on_restart', and 'on_restore'"):
+        CauseInfo("swap-on", "its host swaps", RecommendedAction.REPAIR, "Turn swap off")
+
+
+@pytest.mark.parametrize("info", [cause.info for cause in Cause if cause.info.finding_code])
 def test_row_of_a_cause_names_an_existing_finding_code(info):
     assert info.finding_code in list(FindingCode)
 

@@ -30,11 +30,11 @@ from etcdtui.model.cluster.probes.probe import (
 )
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.storage.surviving_data import Survivor
+from etcdtui.model.diagnosis.causes import ReversibleCause
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import format_observations, list_host_observations
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.report import Cause, Confidence, RecommendedAction
-from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.replace.judgement import RemovalStatus
