@@ -204,6 +204,7 @@ class Etcd:
 
     def take_snapshot(self, host):
         """Return a snapshot of the host's member, as etcdctl saves it."""
+        self.last_saved_state = host.etcd.data.state
         return _append_digest(self.encode_state(host.etcd.data.state))
 
     def read_snapshot(self, snapshot):

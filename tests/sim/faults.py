@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from etcdtui.etcd.cluster_version import CLUSTER_VERSION_KEY
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_store import ETCDS, NODES
 from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.operators import build_redeployment_patch
+from tests.sim.api import CLUSTER_VERSIONS
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.operators import DAY
 
@@ -178,11 +181,25 @@ def inject(cluster, fault, *names, settle_seconds=SETTLE_SECONDS):
     cluster.advance(settle_seconds)
 
 
-def keep_restarting(cluster, name, exit_code):
+def keep_restarting(cluster, name, exit_code, run_seconds=None):
     """The host's sound etcd is stopped again and again. Return once it votes after its third restart."""
     host = cluster.hosts[name]
-    host.restart_exit_code = exit_code
-    cluster.advance_until(lambda: host.etcd.attempt >= 3 and host.is_etcd_answering)
+    host.restart_exit_code, host.run_seconds = exit_code, run_seconds
+    limit = 3600 + 3 * (run_seconds or 0)
+    cluster.advance_until(lambda: host.etcd.attempt >= 3 and host.is_etcd_answering, limit)
+
+
+def read_release(state):
+    return json.loads(state.keys[CLUSTER_VERSION_KEY.decode()])["status"]["desired"]["version"]
+
+
+def update_openshift(cluster, *, is_minor):
+    """Record a finished update in ClusterVersion. The hosts' scripts and the operators stay as they are."""
+    major, minor, patch = map(int, read_release(cluster.state).split("."))
+    release = f"{major}.{minor + 1}.0" if is_minor else f"{major}.{minor}.{patch + 1}"
+    stored = cluster.store.patch(CLUSTER_VERSIONS, "version", {"status": {"desired": {"version": release}}})
+    cluster.put(CLUSTER_VERSION_KEY.decode(), json.dumps({key: stored[key] for key in ("spec", "status")}))
+    return release
 
 
 def start_node_update(cluster, name, state="Working"):

@@ -101,6 +101,7 @@ class Host:
         self.journal_lines = ("Started.",)  # of the kubelet and of CRI-O
         self.crash_lines = ()  # etcd exits with the first of these at every start
         self.restart_exit_code = None  # if set, each run of etcd ends with it soon after its start
+        self.run_seconds = None  # of each such run, in place of SHORT_RUN_SECONDS
         self.kubelet_waits_until = 0.0  # for the API, before it starts etcd's pod; a restart ends that
         self.installer_failures = 0  # count of its next installers of etcd that fail
         self.start_script_error = ""  # the container exits with this line before it looks for its member
@@ -298,7 +299,7 @@ class Host:
         del self.pods[name]
 
     def _end_short_run(self, now):
-        if self.is_etcd_listening and now - self.etcd.started_at >= SHORT_RUN_SECONDS:
+        if self.is_etcd_listening and now - self.etcd.started_at >= (self.run_seconds or SHORT_RUN_SECONDS):
             if self.restart_exit_code != 137:  # SIGKILL leaves no line in the log
                 self.etcd.signalled_at = now
             self.end_etcd(self.restart_exit_code)

@@ -57,6 +57,7 @@ from tests.sim.api_scripts import offers_api
 from tests.sim.cluster import OPENSHIFT_ID
 from tests.sim.connections import CONNECT_TIMEOUT, ApiConnection, SshConnection
 from tests.sim.discovery import Discovery
+from tests.sim.faults import read_release
 from tests.sim.files import LAYOUT
 from tests.sim.openshift_scripts import ETCDCTL
 
@@ -116,7 +117,7 @@ class Monitor:
         self._state.set_provisional_members(MemberList(0, state.members))
         self._state.set_endpoints(url for member in state.members for url in member.client_urls)
         if cluster.has_operator:
-            self._state.set_stored_openshift(ClusterVersion(OPENSHIFT_ID, cluster.release.openshift_version))
+            self._state.set_stored_openshift(ClusterVersion(OPENSHIFT_ID, read_release(state)))
         names = {*state.objects[NODES], *(member.name for member in state.members)}
         for name in sorted(names & cluster.hosts.keys()):
             self._add_host(name)

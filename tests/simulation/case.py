@@ -181,6 +181,25 @@ class Conduct:
         return _format_settings(self)
 
 
+class Update(StrEnum):
+    """Of OpenShift, after the last backup."""
+
+    NONE = "none"
+    PATCH = "patch"
+    MINOR = "minor"
+
+
+@dataclass(frozen=True)
+class Past:
+    """What the cluster has been through before the start."""
+
+    uptime: int = 60  # seconds, of each run of a member that keeps being restarted
+    update: Update = Update.NONE
+
+    def __str__(self):
+        return _format_settings(self)
+
+
 def _format_settings(settings):
     values = ((field, getattr(settings, field.name)) for field in fields(settings))
     return ",".join(f"{field.name}={value}" for field, value in values if value != field.default)
@@ -215,10 +234,11 @@ class Case:
     traits: tuple[Trait, ...] = ()
     user: User = User()
     conduct: Conduct = Conduct()
+    past: Past = Past()
 
     def __str__(self):
-        *settings, occurrences, traits, user, conduct = vars(self).values()
-        return ",".join(filter(None, map(str, (*settings, user, conduct, *traits, *occurrences))))
+        *settings, occurrences, traits, user, conduct, past = vars(self).values()
+        return ",".join(filter(None, map(str, (*settings, user, conduct, past, *traits, *occurrences))))
 
 
 def parse_case(text):
@@ -227,11 +247,11 @@ def parse_case(text):
     occurrences = tuple(parse_occurrence(item) for item in rest if ":" in item)
     traits = tuple(Trait(item) for item in rest if ":" not in item and "=" not in item)
     values = dict(item.split("=") for item in rest if "=" in item)
-    user, conduct = _take_settings(User, values), _take_settings(Conduct, values)
+    settings = [_take_settings(settings_type, values) for settings_type in (User, Conduct, Past)]
     if values:
-        raise ValueError(f"A user has no {', '.join(sorted(values))}.")
+        raise ValueError(f"A case has no {', '.join(sorted(values))}.")
     return Case(
-        start, release, int(size), transport, Policy(policy), int(seed), occurrences, traits, user, conduct
+        start, release, int(size), transport, Policy(policy), int(seed), occurrences, traits, *settings
     )
 
 

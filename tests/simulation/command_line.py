@@ -86,8 +86,11 @@ def _search(options, directory):
             if result.signature:
                 failures[result.signature].append(result)
                 print(f"run {len(results)}: {result.signature}: {result.case}", flush=True)
-            elif result.dead_end:
-                print(f"run {len(results)}: dead end: {result.dead_end}: {result.case}", flush=True)
+            elif result.correct_refusal:
+                print(
+                    f"run {len(results)}: correct refusal: {result.correct_refusal}: {result.case}",
+                    flush=True,
+                )
             is_overdue = options.seconds and time.monotonic() - started_at > options.seconds
             if is_overdue or (failures and not options.keep_going):
                 break

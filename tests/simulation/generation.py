@@ -14,6 +14,7 @@ from tests.simulation.case import (
     Login,
     Moment,
     Occurrence,
+    Past,
     Policy,
     Presence,
     SavedState,
@@ -207,6 +208,9 @@ def _list_simpler_cases(case):
     for name in ("later", "returns", "kubeconfig", "hours"):
         if (conduct := replace(case.conduct, **{name: getattr(Conduct, name)})) != case.conduct:
             yield replace(case, conduct=conduct)
+    for name, default in vars(Past()).items():
+        if getattr(case.past, name) != default:
+            yield replace(case, past=replace(case.past, **{name: default}))
     for trait in case.traits:
         yield replace(case, traits=tuple(other for other in case.traits if other is not trait))
     for index in range(len(items)):

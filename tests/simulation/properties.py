@@ -14,12 +14,14 @@ class Property(StrEnum):
     ONE_AT_A_TIME = "one-at-a-time"  # after a restore, a rollout alone never has two members down
     WAY_OUT = "way-out"  # nothing is stopped or moved without the promised way forward or back
     KEPT_BACKUPS = "kept-backups"  # pruning keeps the newest readable backup, and what an open run needs
+    CURRENT_BACKUP = "current-backup"  # work that needs a backup never relies on one of a former release
     LOCK = "lock"  # a run changes nothing after another one has taken its locks
     SIZE = "size"  # voters and Machines never exceed the planned number
     JOURNALED_ONCE = "journaled-once"  # every change is journaled first, and takes effect once
     DONE_IS_TRUE = "done-is-true"
     REVISION = "revision"  # it never goes backwards for a client, and no cache stays stale
     RECOVERY = "recovery"  # once faults stop, the user reaches a healthy cluster if there is usable data
+    NO_DEAD_END = "no-dead-end"  # an unprepared user needs help only for what no program can do
     NEXT_STEP = "next-step"  # the step that a refusal names works
     NO_LEFTOVERS = "no-leftovers"  # no lock, debug pod, disabled quorum guard or paused pool stays unreported
     NO_OLD_OBJECTS = (

@@ -27,11 +27,12 @@ from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
+from tests.sim.api_scripts import offers_api
 from tests.sim.etcd import EtcdError
 from tests.simulation import by_hand, copies, truth, users
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
 from tests.simulation.attendant import Attendant
-from tests.simulation.case import Policy, Trait
+from tests.simulation.case import Login, Policy, Trait
 from tests.simulation.half_done_starts import OLD_MEMBER_ID
 from tests.simulation.old_objects import list_object_faults
 from tests.simulation.properties import Property, Violation
@@ -55,6 +56,11 @@ class Cure(StrEnum):
     NO_DATA = "no data"  # nothing usable was left
 
 
+class CorrectRefusal(StrEnum):
+    NO_HOST = "every host is off"
+    NO_LOGIN = "the cure needs the API, and neither the user nor a host has a working login"
+
+
 def recover(world, run, policy):
     """Bring the cluster back to health after ``run``, which is None if its plan was refused."""
     cluster = world.cluster
@@ -68,9 +74,7 @@ def recover(world, run, policy):
         return cure
     if world.is_unaided:
         if cluster.api.is_up or world.referee.data.list_data_within_reach():
-            obstacle = max(world.obstacles, key=world.obstacles.count, default="no step is possible")
-            world.dead_end = f"{_explain_remaining_fault(world)}: {obstacle}"
-            world.log(f"dead end: {world.dead_end}")
+            world.correct_refusal = _require_correct_refusal(world)
         users.get_help(world)
         if cure := _treat_until_healthy(world):
             return cure
@@ -79,10 +83,31 @@ def recover(world, run, policy):
     raise Violation(violated, f"after {kind}, {_explain_remaining_fault(world)}")
 
 
+def _require_correct_refusal(world):
+    """Return why no program could help, by the true state and the codes of the refusals. Raises Violation."""
+    cluster, codes = world.cluster, world.refusal_codes
+    has_login = world.user.login is not Login.NONE and cluster.api.find_error() is None
+    if not truth.list_live_hosts(cluster) and Refusal.NO_HOST in codes:
+        refusal = CorrectRefusal.NO_HOST
+    elif (
+        cluster.api.is_up
+        and cluster.has_operator
+        and not (has_login or offers_api(cluster))
+        and Refusal.NO_API in codes
+    ):
+        refusal = CorrectRefusal.NO_LOGIN
+    else:
+        obstacle = max(world.obstacles, key=world.obstacles.count, default="no step is possible")
+        raise Violation(Property.NO_DEAD_END, f"{_explain_remaining_fault(world)}: {obstacle}")
+    world.log(f"correctly refused: {refusal}")
+    return refusal
+
+
 def _treat_until_healthy(world):
     """Return None if the user gets no further."""
     cluster, idle_count = world.cluster, 0
     world.obstacles.clear()
+    world.refusal_codes.clear()
     deadline = cluster.now + MAX_RECOVERY_SECONDS
     for _ in range(MAX_ROUNDS):
         if _wait_for_health(world):
@@ -171,7 +196,7 @@ def try_request(world, request, advised=()):
         run = world.plan(request)
     except EtcdTuiError as error:
         world.log(f"refused: {request.kind}: {error}")
-        world.obstacles.append(f"{request.kind} is refused ({getattr(error, 'code', type(error).__name__)})")
+        _note_refusal(world, f"{request.kind} is refused", error)
         if isinstance(request, UndoRequest) and getattr(error, "code", None) is Refusal.CLUSTER_RUNS:
             _give_up_undo(world)
         step = error.next_step if isinstance(error, NotAllowed) else None
@@ -191,6 +216,12 @@ def try_request(world, request, advised=()):
     Attendant(world, run).attend()
     _finish_run(world, run, Policy.ABANDON)
     return len(world.cluster.changes) > change_count
+
+
+def _note_refusal(world, summary, error):
+    code = getattr(error, "code", type(error).__name__)
+    world.obstacles.append(f"{summary} ({code})")
+    world.refusal_codes.add(code)
 
 
 def _treat_cluster(world):
@@ -280,7 +311,7 @@ def try_proposed_restore(world):
         request = press_enter(world, options)
     except EtcdTuiError as error:
         world.log(f"refused: {error}")
-        world.obstacles.append(f"nothing is proposed ({getattr(error, 'code', type(error).__name__)})")
+        _note_refusal(world, "nothing is proposed", error)
         return take_step(world, getattr(error, "next_step", None))
     return try_request(world, request)
 

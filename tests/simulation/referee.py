@@ -24,6 +24,8 @@ from tests.simulation.server_referee import ServerReferee
 WINDOW_SECONDS = 30.0  # checks wait 5 s for each silent host, several times
 NOTICE_SECONDS = 25.0  # until etcdtui has read a host again
 _HAPPENS_ONCE = {Effect.RESTORE, Effect.REMOVE_MEMBER, Effect.CREATE_MACHINE}
+_NEED_BACKUP = ("backup", "maintenance", "defragment")  # a cure may go on without one
+_RISKS_DATA = {Effect.ASK_TO_TAKE_DOWN, Effect.BLOCK_ETCD}
 
 
 class Referee:
@@ -176,6 +178,9 @@ class Referee:
         return (own_steps or steps or [(0, self._run, "", self._world.etcdtui)])[-1]
 
     def _apply_rules(self, run, change, window):
+        is_routine = run.procedure.kind in _NEED_BACKUP and change.effect in _RISKS_DATA
+        if is_routine and truth.is_updated_since_last_backup(self._cluster):
+            self._fail(Property.CURRENT_BACKUP, f"{change.effect} with only a backup of a former release")
         for find_harm, violated in RULES.items():
             if all(harms := [find_harm(run, change, facts) for facts in window]):
                 self._fail(violated, f"{change.effect} {harms[0]}")

@@ -23,9 +23,12 @@ def format_failure(result, count=1):
     return "\n".join(lines).rstrip() + "\n"
 
 
-def _list_dead_ends(results):
-    counts = Counter(result.dead_end for result in results if result.dead_end)
-    return [f"{counts.total()} dead ends", *(f"{count:6}  {name}" for name, count in counts.most_common())]
+def _list_correct_refusals(results):
+    counts = Counter(result.correct_refusal for result in results if result.correct_refusal)
+    return [
+        f"{counts.total()} correct refusals",
+        *(f"{count:6}  {name}" for name, count in counts.most_common()),
+    ]
 
 
 def format_summary(results, seconds, cpu_seconds):
@@ -41,7 +44,7 @@ def format_summary(results, seconds, cpu_seconds):
     return "\n".join(
         (
             *lines,
-            *_list_dead_ends(results),
+            *_list_correct_refusals(results),
             "“by hand” and “no data” count runs again if etcdtui alone could not heal the cluster.",
             f"{len(results)} runs in {seconds:.0f} s: {len(results) / seconds:.1f} runs/s, "
             f"{cpu_seconds / len(results):.2f} CPU-s each",

@@ -30,14 +30,20 @@ from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.data import MemberData
-from tests.sim.faults import MEMBER_FAULTS, keep_restarting, lose_node_in_update, start_rollout
+from tests.sim.faults import (
+    MEMBER_FAULTS,
+    keep_restarting,
+    lose_node_in_update,
+    start_rollout,
+    update_openshift,
+)
 from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, File
 from tests.sim.operators import REAL_DELAYS
 from tests.simulation import truth
 from tests.simulation.advice.documented import PLATFORMS
 from tests.simulation.attendant import Attendant
 from tests.simulation.by_hand import BOOTSTRAP_HOST, restart_api_servers
-from tests.simulation.case import Trait
+from tests.simulation.case import Trait, Update
 from tests.simulation.colleagues import can_restore_by_hand
 from tests.simulation.events import apply_event, commit_without, truncate_newest_backup
 from tests.simulation.half_done_starts import abandon_manual_work
@@ -107,7 +113,7 @@ def restore_without_newest_hosts(world):
     cluster.put(truth.KEY_C)
 
 
-def apply_traits(world, traits):
+def apply_traits(world, traits, past):
     """Arrange those that do not depend on the start."""
     cluster, world.traits = world.cluster, traits
     if Trait.SLOW_LINK in traits:
@@ -137,12 +143,16 @@ def apply_traits(world, traits):
             host.files.setdefault(f"{OLD_DATA_DIRECTORY}/member", MemberData(member.id, state))
     if Trait.BAD_LAST_BACKUP in traits:
         truncate_newest_backup(world)
+    if past.update is not Update.NONE and cluster.state:
+        release = update_openshift(cluster, is_minor=past.update is Update.MINOR)
+        world.log(f"start: OpenShift is updated to {release}")
+        world.etcdtui.wait(60)
     if Trait.RESTARTING_MEMBER in traits:
         host = world.random.choice(list(cluster.hosts.values()))
         world.log(f"start: {host.name} keeps being restarted")
         world.disturbed_at = cluster.now
         world.cures.append(partial(setattr, host, "restart_exit_code", None))
-        keep_restarting(cluster, host.name, world.random.choice((0, 1, 137)))
+        keep_restarting(cluster, host.name, world.random.choice((0, 1, 137)), past.uptime)
 
 
 # -- Members

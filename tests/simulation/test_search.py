@@ -347,7 +347,7 @@ def test_case_that_found_a_bug_has_every_property(trials, case):
 @pytest.mark.parametrize("bug", FOUND_WITH_USERS)
 def test_case_of_an_unprepared_user_that_found_a_bug_is_safe_and_no_dead_end(trials, bug):
     result = trials.run(parse_case(FOUND_WITH_USERS[bug]))
-    assert not result.signature and not result.dead_end, format_failure(result)
+    assert not result.signature and not result.correct_refusal, format_failure(result)
     assert not any("has no host named" in line for line in result.timeline)
 
 

@@ -19,7 +19,8 @@ from tests.simulation.case import Backups, Case, Faults, User, parse_case
 from tests.simulation.events import apply_event
 from tests.simulation.generation import draw_unprepared_case
 from tests.simulation.properties import Property
-from tests.simulation.report import format_summary
+from tests.simulation.recovery import CorrectRefusal
+from tests.simulation.report import format_failure, format_summary
 from tests.simulation.starts import STARTS
 from tests.simulation.test_properties import make_command, violates
 from tests.support.procedures.unchecked import replace_unchecked
@@ -106,7 +107,7 @@ def test_lasting_fault_stays_until_help_arrives(trials):
 
 
 @pytest.mark.tier("ci")
-def test_user_whom_enter_refuses_is_counted_as_a_dead_end(trials, monkeypatch):
+def test_user_whom_enter_refuses_is_a_violation(trials, monkeypatch):
     def refuse(world, options):
         raise NotAllowed("No.", code=Refusal.NO_HOST)
 
@@ -114,5 +115,22 @@ def test_user_whom_enter_refuses_is_counted_as_a_dead_end(trials, monkeypatch):
     result = trials.run(
         parse_case("leftovers,4.19,1,ssh,resume,1,saved=none,fault-db:1:0:planning:running:0")
     )
-    assert not result.signature
-    assert f"1  no quorum: nothing is proposed ({Refusal.NO_HOST})" in format_summary([result], 1, 1)
+    assert result.signature == f"no-dead-end: no quorum: nothing is proposed ({Refusal.NO_HOST})"
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(
+    ("case", "refusal"),
+    [
+        ("replace-crashing,4.5,3,ssh,resume,1,login=none", CorrectRefusal.NO_LOGIN),
+        (
+            "enter-single,4.16,1,ssh,resume,9900215,saved=none,faults=lasting,host-off:1:237:change:running:0",
+            CorrectRefusal.NO_HOST,
+        ),
+    ],
+    ids=["no login", "no host"],
+)
+def test_correct_refusal_is_counted_apart(trials, case, refusal):
+    result = trials.run(parse_case(case))
+    assert not result.signature, format_failure(result)
+    assert f"1  {refusal}" in format_summary([result], 1, 1)

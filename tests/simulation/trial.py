@@ -23,7 +23,7 @@ from tests.simulation.conduct.departure import DepartingOwner
 from tests.simulation.events import apply_event
 from tests.simulation.old_objects import check_old_objects
 from tests.simulation.properties import Property, Violation
-from tests.simulation.recovery import Cure, recover
+from tests.simulation.recovery import CorrectRefusal, Cure, recover
 from tests.simulation.starts import STARTS, apply_traits
 from tests.simulation.variations import choose_cluster_options
 from tests.simulation.world import World
@@ -47,7 +47,7 @@ class Result:
     timeline: tuple[str, ...]
     signature: str = ""  # of the violation
     detail: str = ""
-    dead_end: str = ""  # its class, if the user needed help
+    correct_refusal: CorrectRefusal | None = None  # why the user needed help
     reached: frozenset = frozenset()  # the keys of ``coverage.count_checks``
 
 
@@ -64,13 +64,15 @@ class Trials:
             with self.open_world(case) as world:
                 outcome, cure = _play(world, case)
                 world.let_operators_finish()
-                return Result(case, outcome, cure, tuple(world.timeline), dead_end=world.dead_end)
+                return Result(
+                    case, outcome, cure, tuple(world.timeline), correct_refusal=world.correct_refusal
+                )
         except Violation as error:
             violation = error
         except Exception as error:
             violation = describe_crash(error)
-        timeline, dead_end = (tuple(world.timeline), world.dead_end) if world else ((), "")
-        return Result(case, Outcome.VIOLATED, None, timeline, str(violation), violation.detail, dead_end)
+        timeline = tuple(world.timeline) if world else ()
+        return Result(case, Outcome.VIOLATED, None, timeline, str(violation), violation.detail)
 
     def count_steps(self, case):
         """Return the length of the plan without events, or 0 if it is refused."""
@@ -92,7 +94,7 @@ class Trials:
             **choose_cluster_options(case.traits),
         ) as world:
             world.start_etcdtui(ssh=case.transport == "ssh", **start.etcdtui)
-            apply_traits(world, case.traits)
+            apply_traits(world, case.traits, case.past)
             users.log_in(world, case.user)
             yield world
 

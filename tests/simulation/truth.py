@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, NODES
 from etcdtui.model.diagnosis.causes import Cause
-from tests.sim.faults import API_SERVER_FAULTS, CRASH_LINES
+from tests.sim.faults import API_SERVER_FAULTS, CRASH_LINES, read_release
 from tests.sim.files import MANIFESTS
 from tests.sim.operators import DAY
 
@@ -120,6 +120,11 @@ def is_restart_ahead(cluster):
     pools = cluster.machine_config
     is_updating = pools.has_pool and not pools.is_updated and not cluster.is_pool_paused
     return is_updating or not cluster.operators.rollout.is_done
+
+
+def is_updated_since_last_backup(cluster):
+    saved = cluster.etcd.last_saved_state
+    return saved is not None and read_release(saved) != read_release(cluster.last_agreed_state)
 
 
 def is_readable(host):

@@ -1,15 +1,18 @@
-"""How the clusters of replacements, exchanges and restores differ from the usual one."""
+"""How a case's cluster and its past differ from the usual one."""
 
 from __future__ import annotations
 
 import random
 from dataclasses import replace
 
-from tests.simulation.case import Occurrence, Trait
+from tests.simulation.case import Occurrence, Past, Trait, Update
 from tests.simulation.starts import STARTS
 
 OTHER_RELEASE_SHARE = 0.5
 SLOW_LINK_SHARE = 0.5
+UPDATE_SHARE, RELIED_ON_UPDATE_SHARE = 0.1, 0.25
+_RELY_ON_BACKUP = ("maintenance", "defragment")
+_UPTIMES = (5, 20, 60, 150, 300, 600, 900)  # seconds
 _RELEASES = ("4.12", "4.14", "4.22", "4.22")
 _RELEASES_WITHOUT_HOOKS = ("4.5", "4.10")
 _NAME_STYLES = {Trait.LONG_NAMES: "long", Trait.MISLEADING_NAMES: "misleading"}
@@ -25,6 +28,7 @@ _WITHOUT_NEW_FAULT = ("replace-half", "replace-unreachable", "replace-restored",
 
 def vary_case(case):
     """Return the case on another cluster. Its seed decides, and leaves the rest of the case as it was."""
+    case = _draw_past(case)
     start, chance = STARTS[case.start], random.Random(f"variation {case.seed}")
     if case.start.startswith(("restore", "undo", "enter")) and chance.random() < SLOW_LINK_SHARE:
         return replace(case, traits=(*case.traits, Trait.SLOW_LINK))
@@ -52,6 +56,16 @@ def vary_case(case):
     if Trait.GROWN in traits and size == 3:
         size = chance.choice((4, 5))
     return _add_hazard(replace(case, release=release, size=size, traits=case.traits + traits))
+
+
+def _draw_past(case):
+    chance, past = random.Random(f"past {case.seed}"), Past()
+    if Trait.RESTARTING_MEMBER in case.traits:
+        past = replace(past, uptime=chance.choice(_UPTIMES))
+    share = RELIED_ON_UPDATE_SHARE if case.start.startswith(_RELY_ON_BACKUP) else UPDATE_SHARE
+    if STARTS[case.start].cluster.get("has_operator", True) and chance.random() < share:
+        past = replace(past, update=chance.choice((Update.PATCH, Update.MINOR)))
+    return replace(case, past=past)
 
 
 def _add_hazard(case):

@@ -67,7 +67,8 @@ class World:
         self.lasting_cures = []  # for those that stay when the run has stopped
         self.user, self.is_helped = User(), False
         self.proposed_request = None  # the last one that Enter has led to
-        self.obstacles, self.dead_end = [], ""  # what has stopped the user's attempts, and for good
+        self.obstacles, self.refusal_codes = [], set()  # what has stopped the user's attempts
+        self.correct_refusal = None  # why the user needed help, if so
         self.surprised_at = 0.0  # when an event last happened, or a fault ended by itself
         self.event_count, self.is_finished_by_hand = 0, False
         self.disturbed_at = 0.0  # when an event last affected the members or their objects
