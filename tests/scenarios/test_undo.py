@@ -17,6 +17,7 @@ from etcdtui.procedures.takeover.transfer import UNDO_REASON
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
 from tests.sim.files import DATA, LAYOUT, MANIFESTS
+from tests.sim.jobs import HostLock
 from tests.sim.program import Etcdtui
 from tests.sim.user import User
 from tests.support.restore.simulated import (
@@ -278,6 +279,15 @@ def test_undo_planned_while_the_host_is_unreachable_stops_nothing_beside_the_run
     assert etcdtui.run(plan).code is Refusal.CLUSTER_RUNS  # the host that it takes to be off answers again
     assert set(cluster.lock_holders.values()) == {etcdtui.prepared.plan.id}
     assert list_host_changes(cluster) == changes
+
+
+def test_undo_is_refused_if_a_colleague_has_locked_a_host_since_it_was_planned(simulate):
+    cluster, etcdtui = simulate(BEFORE_SCRIPT)
+    plan, changes = plan_undo(etcdtui, etcdtui.prepared.plan), list_host_changes(cluster)
+    cluster.hosts[NODE_2].lock = HostLock("restore-of-ann", int(cluster.now), int(cluster.now))
+    finished = etcdtui.run(plan)
+    assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.LOCKED)
+    assert cluster.lock_holders[NODE_2] == "restore-of-ann" and list_host_changes(cluster) == changes
 
 
 def test_undo_stops_nothing_if_the_host_of_the_running_script_returns_after_it_was_taken_to_be_off(simulate):

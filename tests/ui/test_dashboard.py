@@ -301,7 +301,8 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
         faults = [event for event in driver.app.dashboard.events_pane.events if event.is_fault]
         assert {fault.outcome for fault in faults} == {Outcome.ENDED}, "it is now seen to be healthy"
-        assert {fault.end for fault in faults} <= {fakes.NOW + 1, fakes.NOW + 9}
+        (slow_disk,) = (fault for fault in faults if fault.start == fakes.NOW)
+        assert slow_disk.end == fakes.NOW + 1, "it is not known to have lasted while it was out of sight"
 
 
 @pytest.mark.tier("ci")
