@@ -1,5 +1,6 @@
 """A lost host is replaced with the quorum guard on, and an outage that cannot be avoided is announced."""
 
+
 import pytest
 
 from etcdtui.guidance.next_step import NextStepKind
@@ -8,7 +9,7 @@ from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_store import ETCDS, NODES, SECRETS
 from etcdtui.model.advice.outage import OUTAGE_PHRASE
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.operators.open_items import list_open_items
+from etcdtui.model.cluster.operators.open_items import list_open_items, warn_of_node_deletion
 from etcdtui.model.cluster.operators.quorum_guard import (
     EXPECTED_REFUSAL_NOTE,
     GUARD_OFF_COMMAND,
@@ -16,6 +17,7 @@ from etcdtui.model.cluster.operators.quorum_guard import (
     GUARD_REPORT_SECONDS,
     find_blocked_node,
 )
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.operators import build_redeployment_patch
 from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
@@ -25,6 +27,7 @@ from tests.sim.api import CLUSTER_VERSIONS
 from tests.sim.cluster import NODE_3
 from tests.sim.faults import inject
 from tests.simulation.by_hand import approve_requests
+from tests.support.clusters.api_facts import without_parts
 from tests.support.procedures.replacements import (
     CRASHING,
     OFF,
@@ -295,3 +298,9 @@ def test_machine_of_a_lost_host_that_answers_again_is_not_deleted(simulate):
     user = make_user().at("machine old", StepState.WAITING, cluster.hosts[NODE_3].power_on)
     finished = etcdtui.run(etcdtui.prepared, user)
     assert "answers again" in finished.message and "prod-master-2" not in list_written(cluster, "delete")
+
+
+def test_deleting_a_node_by_hand_gets_a_caution_while_the_operator_is_not_read(simulate):
+    view = simulate(planned(OFF))[1].wait(10)
+    assert not warn_of_node_deletion(view)
+    assert "takes the API down" in warn_of_node_deletion(without_parts(view, ApiPart.ETCD_OPERATOR))

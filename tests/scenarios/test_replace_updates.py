@@ -175,3 +175,14 @@ def test_update_that_only_a_node_shows_is_paused_too(simulate):
     assert isinstance(etcdtui.wait(10).platform.pools, Unknown)
     etcdtui.run(etcdtui.plan(REQUEST), make_user().leave_at("old node", StepState.DONE))
     assert cluster.is_pool_paused
+
+
+@CI
+def test_last_page_says_that_a_pool_may_be_paused_if_the_pools_were_not_read(simulate):
+    cluster, etcdtui = simulate(lose_first_node_of_update)
+    cluster.set_pool_paused(paused=True)
+    cluster.api.errors["list", "machineconfigpools"] = Forbidden("This login may not list the pools.")
+    etcdtui.wait(10)
+    finished = etcdtui.complete(etcdtui.plan(REQUEST), make_user())
+    (task,) = (task for task in finished.tasks if "Could not check the machine config pools" in task.message)
+    assert cluster.is_pool_paused and "paused" in task.message

@@ -47,6 +47,9 @@ INSTALLER_OVERDUE_SECONDS = 1800.0  # by then, the operator has tried about ten 
 NODE_DELETION_CAUTION = (
     "Deleting the Node lets the rollout restart the last voters, which takes the API down."
 )
+_UNREAD_ROLLOUT_CAUTION = (
+    "First check that no etcd rollout is open. If one is, deleting the Node takes the API down."
+)
 _FIX_ERROR_FIRST = "fix the error that the operator reports"
 
 
@@ -125,12 +128,11 @@ def format_node_deletion_command(name: str) -> str:
 
 def warn_of_node_deletion(view: ClusterView) -> str:
     """Return what has to precede the advice to delete a Node by hand, or "" if that is harmless."""
-    if (
-        view.platform.seen_etcd_operator.nodes_behind
-        and not assess_cluster_health(view).quorum.fault_tolerance
-    ):
-        return NODE_DELETION_CAUTION
-    return ""
+    if assess_cluster_health(view).quorum.fault_tolerance:
+        return ""
+    if isinstance(view.platform.etcd_operator, Unknown):
+        return _UNREAD_ROLLOUT_CAUTION
+    return NODE_DELETION_CAUTION if view.platform.seen_etcd_operator.nodes_behind else ""
 
 
 def advise_binding_claim(claim: str, hints: HintStyle) -> str:

@@ -16,7 +16,7 @@ from etcdtui.model.cluster.operators.pool_updates import (
 from etcdtui.model.cluster.platform import PoolFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown, describe_unknown, get_seen
 from etcdtui.openshift.api_objects import POOLS_PATH
 from etcdtui.openshift.json_values import value_at
 from etcdtui.procedures.cluster_checks import describe_api_wait
@@ -159,4 +159,11 @@ def list_remaining_tasks(view: ClusterView) -> list[RemainingTask]:
             tasks.append(RemainingTask(Advice(message, command), is_later=True))
         else:
             tasks.append(RemainingTask(f"Reboot no node until the {pool.name} pool has finished its update."))
+    if isinstance(pools := view.platform.pools, Unknown) and view.api_configured:
+        message = Advice(
+            f"Could not check {describe_unknown([pools])}.",
+            "Before you reboot a node, check that no pool is updating or was left paused:",
+            ShellCommand("oc get machineconfigpools -o yaml"),
+        )
+        tasks.append(RemainingTask(message))
     return tasks
