@@ -304,3 +304,12 @@ def test_deleting_a_node_by_hand_gets_a_caution_while_the_operator_is_not_read(s
     view = simulate(planned(OFF))[1].wait(10)
     assert not warn_of_node_deletion(view)
     assert "takes the API down" in warn_of_node_deletion(without_parts(view, ApiPart.ETCD_OPERATOR))
+
+
+@CI
+def test_replacement_on_the_same_host_asks_before_the_removal_if_its_node_was_deleted(simulate):
+    cluster, etcdtui = simulate(planned(CRASHING, "guard off"))
+    cluster.hosts[NODE_3].kubelet = "inactive"
+    cluster.delete_object(NODES, NODE_3)
+    etcdtui.resume(etcdtui.prepared, make_user().answers("remove", UserChoice.STOP))
+    assert list_phrases(etcdtui.user) == [OUTAGE_PHRASE] and not cluster.list_changes("member", "remove")

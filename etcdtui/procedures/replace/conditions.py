@@ -45,7 +45,13 @@ from etcdtui.procedures.replace.decision import (
     Replacement,
     ReplacementCase,
 )
-from etcdtui.procedures.replace.outage import Forecast, forecast_deletion, has_spare_vote, list_deleted_nodes
+from etcdtui.procedures.replace.outage import (
+    Forecast,
+    forecast_deletion,
+    has_spare_vote,
+    has_unrecorded_outage,
+    list_deleted_nodes,
+)
 from etcdtui.procedures.replace.providers import get_provider
 from etcdtui.procedures.replace.steps import node_steps, pool_steps, stop_etcd
 from etcdtui.procedures.replace.steps.backup_steps import has_required_backup
@@ -138,8 +144,7 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
     if first.keeps_node_for_successor:
         releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
     is_accepted = any(risk.key == Refusal.OUTAGE for risk in replacement.accept)
-    # A plan that runs without the quorum guard does not rely on it, so only the plan predicts its outage.
-    if not (is_accepted or first.platform.runs_without_guard):
+    if not (is_accepted or has_unrecorded_outage(replacement)):  # either way, the plan has announced it
         yield Condition(
             "no outage", _check_no_outage(decisions), releasing, reconfirm=_make_outage_gate(decisions)
         )

@@ -139,10 +139,14 @@ def should_keep_node(view: ClusterView, decisions: Sequence[ReplaceDecision]) ->
     return is_node_kept and is_complete and forecast_deletion(view, decisions) is not None
 
 
-def get_planned_outage(replacement: Replacement) -> Outage | None:
+def has_unrecorded_outage(replacement: Replacement) -> bool:
     """Releases up to 0.8.0 stored none, and kept the quorum guard off while they waited for a host."""
     first = replacement.members[0]
     is_exposed = first.gets_new_node and not first.is_exchange and not has_spare_vote(replacement.members)
-    if replacement.outage is None and first.platform.runs_without_guard and is_exposed:
+    return replacement.outage is None and first.platform.runs_without_guard and is_exposed
+
+
+def get_planned_outage(replacement: Replacement) -> Outage | None:
+    if has_unrecorded_outage(replacement):
         return Outage(2 * RESTART_OUTAGE_SECONDS, _AFTER_REMOVAL)
     return replacement.outage
