@@ -1,5 +1,6 @@
 """A lost host is replaced with the quorum guard on, and an outage that cannot be avoided is announced."""
 
+from dataclasses import replace
 
 import pytest
 
@@ -313,3 +314,21 @@ def test_replacement_on_the_same_host_asks_before_the_removal_if_its_node_was_de
     cluster.delete_object(NODES, NODE_3)
     etcdtui.resume(etcdtui.prepared, make_user().answers("remove", UserChoice.STOP))
     assert list_phrases(etcdtui.user) == [OUTAGE_PHRASE] and not cluster.list_changes("member", "remove")
+
+
+@CI
+def test_refusal_from_before_an_open_rollout_is_no_reason_to_turn_the_guard_off(simulate):
+    cluster, etcdtui = simulate(planned(CRASHING))
+    cluster.remove_member(NODE_3)
+    view = etcdtui.wait(120)
+    assert find_blocked_node(view).name == NODE_3
+
+    def open_rollout(seconds_ago):
+        operator, name = view.platform.etcd_operator, "NodeInstallerProgressing"
+        progressing = replace(operator.find_condition(name), status="True", changed_at=view.now - seconds_ago)
+        conditions = (progressing, *(other for other in operator.conditions if other.type != name))
+        operator = replace(operator, nodes_behind=(NODE_3,), conditions=conditions)
+        return replace(view, api=replace(view.api, value=replace(view.api.value, etcd_operator=operator)))
+
+    assert find_blocked_node(open_rollout(10)) is None
+    assert find_blocked_node(open_rollout(GUARD_REPORT_SECONDS)).name == NODE_3

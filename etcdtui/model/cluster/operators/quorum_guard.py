@@ -45,11 +45,16 @@ def _is_refusal_of_guard(condition: OperatorCondition) -> bool:
 def is_blocked_by_guard(view: ClusterView, node: NodeFacts) -> bool:
     """Return whether the guard refuses, although the operator has had time to accept this Node.
 
-    A Node that is older than the refusal has not lifted it, and never will.
+    A Node that is older than the refusal has not lifted it, and never will. During a rollout, most releases
+    do not ask the guard, so a refusal counts only once it has had time to clear.
     """
     operator = view.platform.seen_etcd_operator
     if not node.ready or not is_guard_blocking(operator, assess_cluster_health(view)):
         return False
+    if operator.nodes_behind:
+        progress = operator.find_condition("NodeInstallerProgressing")
+        opened_at = progress.changed_at if progress and progress.status == "True" else None
+        return view.now - max(opened_at or 0.0, node.ready_changed_at) >= GUARD_REPORT_SECONDS
     refusals = filter(_is_refusal_of_guard, list_degraded(operator.conditions))
     is_known = any(0 < node.created_at < (refusal.changed_at or 0.0) for refusal in refusals)
     return is_known or view.now - node.ready_changed_at >= GUARD_REPORT_SECONDS
