@@ -12,7 +12,6 @@ from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.outage import estimate_rollout_outage
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS
 from etcdtui.model.cluster.unread_sources import list_late_locks
 from etcdtui.model.cluster.view import ClusterView
@@ -35,6 +34,7 @@ from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
 from etcdtui.procedures.kinds import get_kind, make_read_only_error
+from etcdtui.procedures.rollout_outage import add_rollout_outage
 from etcdtui.procedures.states import StepState
 from etcdtui.procedures.takeover.transfer import note_takeover, take_over_run
 from etcdtui.remote import background_jobs
@@ -318,7 +318,7 @@ class Interruptions:
             raise make_read_only_error(self._cluster.view().name)
         context = RunContext(self._cluster, build_history(run.entries))
         procedure = summarize_remaining(procedure, context)
-        return replace(procedure, outage=procedure.outage or estimate_rollout_outage(context.view()))
+        return add_rollout_outage(procedure, context.view())
 
     def list_settled_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
         """List the steps that were done or skipped before the interruption.

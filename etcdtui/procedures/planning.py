@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.outage import estimate_rollout_outage
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources, merge_unread_sources
@@ -18,6 +17,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import make_run_id
 from etcdtui.procedures.kinds import get_kind, make_read_only_error
 from etcdtui.procedures.permission_check import require_permissions
+from etcdtui.procedures.rollout_outage import add_rollout_outage
 from etcdtui.procedures.same_cluster import get_live_cluster_id, require_same_cluster
 
 if TYPE_CHECKING:
@@ -79,8 +79,7 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
         source for source in list_unread_sources(context.view) if source.kind is not SourceKind.CONTAINERS
     )
     return replace(
-        procedure,
-        outage=procedure.outage or estimate_rollout_outage(context.view),
+        add_rollout_outage(procedure, context.view),
         unread=merge_unread_sources(procedure.unread, unread),
         openshift_id=get_live_cluster_id(context.view) or procedure.openshift_id,
     )

@@ -21,11 +21,13 @@ from etcdtui.model.cluster.operators.quorum_guard import (
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.operators import build_redeployment_patch
+from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.api import CLUSTER_VERSIONS
-from tests.sim.cluster import NODE_3
+from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.simulation.by_hand import approve_requests
 from tests.support.clusters.api_facts import without_parts
@@ -332,3 +334,18 @@ def test_refusal_from_before_an_open_rollout_is_no_reason_to_turn_the_guard_off(
 
     assert find_blocked_node(open_rollout(10)) is None
     assert find_blocked_node(open_rollout(GUARD_REPORT_SECONDS)).name == NODE_3
+
+
+@CI
+def test_two_voters_without_quorum_get_an_outage_in_a_repair_but_not_in_a_backup(simulate):
+    cluster, etcdtui = simulate()
+    backup = etcdtui.plan(BackupRequest())
+    etcdtui.run(backup, make_user().kill_at(backup.steps[-1].key, StepState.RUNNING))
+    etcdtui.start()
+    cluster.remove_member(NODE_3)
+    cluster.hosts[NODE_3].power_off()
+    etcdtui.wait(60)
+    inject(cluster, "stopped", NODE_2)
+    etcdtui.wait(60)
+    assert "after quorum is back" in etcdtui.plan(RepairRequest(0xA2)).outage.when
+    assert etcdtui.operations.resume(*etcdtui.operations.list_interrupted_runs()).outage is None

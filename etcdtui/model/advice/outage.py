@@ -38,11 +38,12 @@ def describe_outage(outage: Outage | None) -> str:
     return f"{subject}, for about {length} {outage.when}"
 
 
-def estimate_rollout_outage(view: ClusterView) -> Outage | None:
+def estimate_rollout_outage(view: ClusterView, *, may_regain_quorum: bool) -> Outage | None:
     """Return the outage from a rollout that has reached voters which quorum needs, whatever a plan does."""
     health, operator = assess_cluster(view).health, view.platform.seen_etcd_operator
     has_operator = view.last_platform.has_etcd_operator is not False
-    if health.level is HealthLevel.NO_QUORUM and health.quorum.voters == 2 and has_operator:
+    lacks_one_of_two = health.level is HealthLevel.NO_QUORUM and health.quorum.voters == 2
+    if lacks_one_of_two and has_operator and may_regain_quorum:
         return Outage(2 * RESTART_OUTAGE_SECONDS, "more after quorum is back, if a rollout is open")
     if not health.quorum.has_majority or health.quorum.fault_tolerance:
         return None
