@@ -76,7 +76,6 @@ def take_over_run(cluster: Cluster, journal: Journal, other: Lock) -> str:
             lock.release_lock(runner, layout, reply.lock.run, REQUEST_TIMEOUT)
             replies[host] = lock.read_lock(runner, layout, other.run, REQUEST_TIMEOUT)
     record = _choose_record(other.run, list(replies.values()))
-    require_same_cluster(cluster.view(), record.kind)
     run_id = make_successor_id(other.run, cluster.runtime.make_token(2))
     try:
         procedure, entries = rebuild_shared_run(record, run_id, cluster)
