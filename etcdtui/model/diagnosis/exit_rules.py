@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.hints import ReadKey, cite_hint
@@ -39,6 +39,9 @@ _MIN_PROBE_KILLS = 2
 _MIN_PROBE_RECOVERY_SECONDS = 300.0  # A failing probe takes minutes to stop etcd.
 _SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may be part of a loop.
 _MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
+_MIN_WORKING_SECONDS = 30.0  # A run that lasted this long got past any fault of its start.
+_RECENT_CRASH_SECONDS = 900.0
+_MAX_RECURRENCE_SECONDS = 43200.0  # A rarer crash is unlikely to meet a reboot.
 _SAME_INCIDENT_SECONDS = 3600.0  # between crashes of two members
 _COMPARE_MANIFEST_STEP = "Compare etcd-pod.yaml with its revision, and undo the change"
 _READ_ETCD_JOURNAL_COMMAND = "sudo journalctl -u kubelet --since -30min | grep openshift-etcd/etcd-"
@@ -71,6 +74,22 @@ STEP_BY_SIGNATURE = {
     "no-locks": "Keep the member. Put its data on a file system that supports locks",
     "file-refused": "Keep the member. Check the mount of its data, and the error that its log names",
 }
+
+
+@dataclass(frozen=True, slots=True)
+class _Restart:
+    """A running container and the one before it. Durations are in seconds."""
+
+    container: ContainerInfo
+    previous: ContainerInfo
+    ended_at: float  # by the host's clock
+    previous_run: float
+    uptime: float
+    is_routine: bool  # a reboot, a wait to join, or a fault that is known to be over
+
+    @property
+    def was_asked_to_stop(self) -> bool:
+        return self.previous.exit_code in CLEAN_EXIT_CODES
 
 
 def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
@@ -205,35 +224,91 @@ def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
 
 
 def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
-    """Detect a crash loop at a moment when etcd happens to be running."""
+    """Detect a fast crash loop at a moment when etcd happens to be running."""
+    if (restart := _find_last_restart(evidence)) is None:
+        return None
+    container, previous = restart.container, restart.previous
+    if (
+        not restart.was_asked_to_stop
+        and container.startup is StartupPhase.FETCHING_MEMBERS
+        and _has_lost_data(evidence)
+    ):
+        return _diagnose_crash_loop(evidence, previous)  # this start will fail too
+    if (
+        container.attempt < MIN_LOOP_RESTARTS
+        or container.process_state in ("T", "t", "D")
+        or restart.is_routine
+        or previous.is_cause_resolved
+        or (evidence.row.is_current and evidence.fatal_signature)  # it recovered after the probe
+        or not _is_loop_ongoing(evidence, previous, restart.previous_run, restart.uptime)
+    ):
+        return None
+    return _diagnose_loop(evidence, restart)
+
+
+def diagnose_slow_loop(evidence: Evidence) -> Diagnosis | None:
+    """Detect a voter that ends again and again after minutes of work.
+
+    The warning lasts for minutes too, so this rule follows those for the faults that have a repair.
+    """
+    restart = _find_last_restart(evidence)
+    if restart is None or not evidence.row.is_voting or restart.is_routine or restart.previous.failed_probe:
+        return None
+    run = restart.previous_run
+    margin = min(run, _SHORT_RUN_SECONDS) if restart.was_asked_to_stop else run
+    if (
+        restart.container.attempt < MIN_LOOP_RESTARTS
+        or not _MIN_WORKING_SECONDS <= run <= MAX_LOOP_RUN_SECONDS
+        or restart.uptime > min(run + margin, MAX_LOOP_RUN_SECONDS)
+        or _has_booted_since(evidence, restart.ended_at - 2 * run)  # the count includes reboots
+    ):
+        return None
+    return _diagnose_loop(evidence, restart)
+
+
+def describe_recent_crash(evidence: Evidence) -> str:
+    """Return a clause about a crash that may recur, although it shows no loop yet, or ""."""
+    restart = _find_last_restart(evidence)
+    if restart is None or restart.is_routine or not restart.container.attempt:
+        return ""
+    if restart.was_asked_to_stop and not restart.previous.failed_probe:
+        return ""
+    limit = _RECENT_CRASH_SECONDS
+    if restart.container.attempt >= MIN_LOOP_RESTARTS and restart.previous_run <= _MAX_RECURRENCE_SECONDS:
+        limit = max(limit, 2 * restart.previous_run)
+    if restart.uptime > limit:
+        return ""
+    ending = "a failed probe" if restart.previous.failed_probe else "a crash"
+    return (
+        f"etcd on {evidence.name} was restarted {format_duration(restart.uptime)} ago after {ending} "
+        f"(exit code {restart.previous.exit_code}, {format_count(restart.container.attempt, 'restart')})"
+    )
+
+
+def _find_last_restart(evidence: Evidence) -> _Restart | None:
     container, previous = evidence.container, evidence.last_exited_container
     uptime = evidence.container_uptime
     if container is None or previous is None or uptime is None or not container.is_running:
         return None
     if previous.started is None or previous.finished is None or previous.exit_code is None:
         return None
-    was_asked_to_stop = previous.exit_code in CLEAN_EXIT_CODES
-    if (
-        not was_asked_to_stop
-        and container.startup is StartupPhase.FETCHING_MEMBERS
-        and _has_lost_data(evidence)
-    ):
-        return _diagnose_crash_loop(evidence, previous)  # this start will fail too
     previous_run = previous.finished - previous.started
-    if (
-        container.attempt < MIN_LOOP_RESTARTS
-        or container.process_state in ("T", "t", "D")
-        or previous.startup is not StartupPhase.FINISHED
-        or previous.is_cause_resolved
-        or (evidence.row.is_current and evidence.fatal_signature)  # it recovered after the probe
-        or not _is_loop_ongoing(evidence, previous, previous_run, uptime)
+    # A successful start shows nothing about a fault that takes time to end etcd, such as a lack of memory.
+    may_recur = previous.exit_code not in CLEAN_EXIT_CODES and previous_run >= _MIN_WORKING_SECONDS
+    is_routine = (
+        previous.startup is not StartupPhase.FINISHED
+        or (previous.is_cause_resolved and not may_recur)
         or _has_booted_since(evidence, previous.finished)
-    ):
-        return None
+    )
+    return _Restart(container, previous, previous.finished, previous_run, uptime, is_routine)
+
+
+def _diagnose_loop(evidence: Evidence, restart: _Restart) -> Diagnosis | None:
+    previous, previous_run, uptime = restart.previous, restart.previous_run, restart.uptime
     runs = EvidenceRow(
         "Last run", f"{format_duration(previous_run)}, restarted {format_duration(uptime)} ago"
     )
-    if was_asked_to_stop or previous.failed_probe:
+    if restart.was_asked_to_stop or previous.failed_probe:
         # If it does not vote now, the other rules say why, and that may be why it is restarted.
         is_starting_again = previous.probe_kills >= _MIN_PROBE_KILLS and not evidence.is_responding
         if evidence.row.is_voting or is_starting_again:
@@ -242,7 +317,7 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
                 step = "It has run longer this time. Wait up to 2 minutes to see whether it stays up"
                 return replace(diagnosis, advice=RecommendedAction.WAIT, step=step, command="")
             return diagnosis
-        if was_asked_to_stop:
+        if restart.was_asked_to_stop:
             return None
     diagnosis = _diagnose_crash_loop(evidence, previous)
     may_replace = diagnosis.may_need_replacement and not evidence.is_responding
@@ -257,7 +332,7 @@ def _is_between_forced_restarts(evidence: Evidence, exited: ContainerInfo) -> bo
     return (
         exited.attempt >= MIN_LOOP_RESTARTS
         and exited.startup is StartupPhase.FINISHED
-        and exited.finished - exited.started <= _SHORT_RUN_SECONDS
+        and exited.finished - exited.started <= MAX_LOOP_RUN_SECONDS
         and host_now - exited.finished <= _MAX_BACKOFF_SECONDS
         and not exited.is_cause_resolved
         and not _has_booted_since(evidence, exited.finished)

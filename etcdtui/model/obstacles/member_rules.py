@@ -12,7 +12,9 @@ from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
 from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.diagnosis.causes import Cause, OnRestart
+from etcdtui.model.diagnosis.causes import Cause, OnRestart, Trait, has_trait
+from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.exit_rules import describe_recent_crash
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind
@@ -83,6 +85,21 @@ def warn_of_slow_peers(situation: Situation) -> Iterator[Obstacle]:
         if row.state is MemberState.SLOW:
             reason = f"{row.member.label} is slow and will get more load while {situation.label} is down"
             yield Obstacle.from_warning(Refusal.MEMBER_UNHEALTHY, reason)
+
+
+def warn_of_weakened_peers(situation: Situation) -> Iterator[Obstacle]:
+    """Quorum will depend on these members, which show the first signs of a failure."""
+    view = situation.view
+    for row in situation.peers:
+        if not row.is_voting or find_imminent_failure(view, row):
+            continue  # other rules refuse
+        probe = view.probes.get(row.member.id)
+        reasons = [describe_recent_crash(Evidence(view, situation.health, row, probe)) if probe else ""]
+        reports = filter(None, diagnose_all_members(view).get(row.member.id, ()))
+        reasons += [report.summary for report in reports if has_trait(report.cause, Trait.EARLY_WARNING)]
+        hint = cite_hint("If you can wait, diagnose it first", situation.diagnosis_hint)
+        for reason in filter(None, reasons):
+            yield Obstacle.from_warning(Refusal.MEMBER_UNHEALTHY, reason, hint)
 
 
 def warn_of_learners(situation: Situation) -> Iterator[Obstacle]:

@@ -41,6 +41,7 @@ from etcdtui.model.obstacles.member_rules import (
     warn_of_slow_peers,
     warn_of_unhealthy_voters,
     warn_of_unrestartable_peers,
+    warn_of_weakened_peers,
 )
 from etcdtui.model.obstacles.membership_rules import (
     require_earlier_marks_removed,
@@ -180,6 +181,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_running_target,
         require_no_missing_member,
         require_other_api_server,
+        warn_of_weakened_peers,
         warn_of_learners,
         warn_of_slow_peers,
         require_agreed_leader,

@@ -1,9 +1,8 @@
 """When restarts of etcd count as a loop, and which members must be probed to find out.
 
-Whatever the exit code, a loop takes 3 restarts of the pod and a last run of under 2 minutes, and ends once
-etcd has run twice as long. If the kubelet's journal blames a probe for two of them, runs of up to 15 minutes
-count, and the warning lasts at least 5 minutes. The journal is read only on the host. Rollouts and reboots do
-not count.
+Whatever the exit code, a loop takes 3 restarts of the pod and a last run of up to half an hour, and ends
+once etcd has clearly outlived that run. Rollouts and reboots do not count. For a member that does not vote,
+the last run must be under 2 minutes, unless the kubelet's journal blames a probe for two of the restarts.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from etcdtui.model.sources.unknown import Unknown
 
 CLEAN_EXIT_CODES = (0, 143)  # etcd obeyed SIGTERM
 MIN_LOOP_RESTARTS = 3  # A rollout makes a new pod, which counts from 0.
-MAX_LOOP_RUN_SECONDS = 900.0  # A longer run is not part of any loop.
+MAX_LOOP_RUN_SECONDS = 1800.0  # A longer run is not part of any loop.
 RECENT_KILLS_SECONDS = 1800.0
 
 

@@ -6,6 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
@@ -14,6 +16,7 @@ from etcdtui.model.cluster.probes.restart_loop import may_be_in_restart_loop
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.model.obstacles.obstacle import ObstacleKind
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.host.kubelet_kills import explain_exit
 from tests.support.clusters.api_facts import without_parts
@@ -86,6 +89,10 @@ def test_member_between_two_probe_kills_is_not_a_candidate_for_replacement():
         pytest.param(make_probe(restarts=40, run=86400), id="old count"),
         pytest.param(make_probe(run=600, failed_probe="liveness", probe_kills=1), id="one probe kill"),
         pytest.param(make_probe(uptime=400, **PROBE_KILLS), id="cured"),
+        pytest.param(make_probe(run=300, uptime=700, exit_code=2), id="crashes that have ended"),
+        pytest.param(make_probe(run=600, uptime=800), id="restarts that have ended"),
+        pytest.param(make_probe(run=600, host_uptime=700, exit_code=2), id="first crash after reboots"),
+        pytest.param(make_probe(run=300, is_cause_resolved=True), id="stopped with the kubelet"),
     ],
 )
 def test_routine_restart_raises_no_alarm(probe):
@@ -133,3 +140,44 @@ def test_stopped_member_is_in_a_loop_only_after_another_short_run(exit_code, cha
     diagnosis = assess_cluster(view).diagnose(0xA3, make_probe(uptime=None, exit_code=exit_code, **changes))
     assert ("keeps being restarted" in diagnosis.summary) is is_loop
     assert not is_loop or (diagnosis.cause is Cause.CRASH_LOOP and not diagnosis.may_need_replacement)
+
+
+@pytest.mark.parametrize("exit_code", [0, 2, 137])
+@pytest.mark.parametrize("run", [150, 900, 1800])
+def test_voter_that_keeps_ending_after_minutes_is_no_dependable_vote(exit_code, run):
+    probe = make_probe(run=run, uptime=run - 5, exit_code=exit_code)
+    assessment = assess_cluster(make_healthy_view().add_probe(0xA3, probe))
+    diagnosis = assessment.get_diagnosis(0xA3)
+    assert diagnosis.cause is Cause.CRASH_LOOP and not diagnosis.may_need_replacement
+    assert assessment.dependable_quorum.fault_tolerance == 0
+
+
+def test_successful_start_does_not_disprove_a_logged_fault_that_took_minutes():
+    probe = make_probe(run=300, exit_code=2, is_cause_resolved=True)
+    assert assess_cluster(make_healthy_view().add_probe(0xA3, probe)).dependable_quorum.fault_tolerance == 0
+
+
+def test_slow_loop_does_not_hide_a_stopped_kubelet():
+    probe = make_probe(run=300, exit_code=2)
+    probe = replace(probe, own_host=replace(probe.own_host, kubelet="inactive"))
+    diagnosis = assess_cluster(make_healthy_view().add_probe(0xA3, probe)).get_diagnosis(0xA3)
+    assert diagnosis.cause is Cause.KUBELET_STOPPED
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_named"),
+    [
+        pytest.param({"restarts": 1, "run": 86400}, True, id="first crash"),
+        pytest.param({"restarts": 2}, True, id="second crash"),
+        pytest.param({"run": 7200, "uptime": 7000}, True, id="every two hours"),
+        pytest.param({"restarts": 1, "uptime": 1000}, False, id="one crash a while ago"),
+        pytest.param({"run": 30 * 86400, "uptime": 3600}, False, id="once a month"),
+        pytest.param({"restarts": 1, "exit_code": 0}, False, id="asked to stop"),
+        pytest.param({"restarts": 1, "host_uptime": 35}, False, id="power cut"),
+        pytest.param({"restarts": 0}, False, id="rollout"),
+    ],
+)
+def test_node_check_warns_of_another_members_crash_that_may_recur(changes, is_named):
+    view = make_healthy_view().add_probe(0xA3, make_probe(**{"exit_code": 137} | changes))
+    obstacles = [o for o in check_take_down(view, 0xA2).obstacles if o.code is Refusal.MEMBER_UNHEALTHY]
+    assert [obstacle.kind for obstacle in obstacles] == [ObstacleKind.WARNING] * is_named
