@@ -6,7 +6,7 @@ The findings, the repairs and the restore all rely on this module.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import TYPE_CHECKING
 
@@ -28,7 +28,7 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.text import join_with_and
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.storage.surviving_data import Survivor
+    from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 
 
 class Prospect(IntEnum):
@@ -82,11 +82,15 @@ def assess_quorum_outlook(
     """
     survivors_by_name = {survivor.name: survivor for survivor in ranked or ()}
     rank_by_name = {name: index for index, name in enumerate(survivors_by_name)}
-    voters = [
-        (_assess_voter(view, row, survivors_by_name.get(row.member.label), surveyed=ranked is not None), row)
-        for row in health.members
-        if not row.member.learner
-    ]
+    newest = next((survivor.position for survivor in ranked or () if survivor.is_usable), None)
+    voters = []
+    for row in health.members:
+        survivor = survivors_by_name.get(row.member.label)
+        prospect = _assess_voter(view, row, survivor, surveyed=ranked is not None)
+        if _is_voter(row, prospect, survivor, newest):
+            voters.append((prospect, row))
+    listed_count = sum(not row.member.learner for row in health.members)
+    quorum = replace(health.quorum, voters=health.quorum.voters + len(voters) - listed_count)
 
     def sort_key(voter: tuple[Prospect, MemberHealth]) -> tuple[Prospect, bool, int]:
         """Sort by prospect. Among equals, prefer a member that can be started, then the newest data."""
@@ -94,7 +98,21 @@ def assess_quorum_outlook(
         return prospect, not is_startable(view, row), rank_by_name.get(row.member.label, 0)
 
     voters.sort(key=sort_key)
-    return QuorumOutlook(tuple(voters), health.quorum.needed)
+    return QuorumOutlook(tuple(voters), quorum.needed)
+
+
+def _is_voter(
+    row: MemberHealth, prospect: Prospect, own: Survivor | None, newest: DataPosition | None
+) -> bool:
+    """Without quorum, the member list may be a saved or a provisional one, so the databases decide."""
+    if newest is None:
+        return not row.member.learner
+    if row.member.learner:
+        return newest.shows_voter(row.member.id)
+    if row.member.label not in newest.learners:
+        return True
+    # A database that was not read may have its promotion.
+    return not own.is_learner if own is not None and own.is_usable else prospect is not Prospect.LOST
 
 
 def _assess_voter(

@@ -17,7 +17,7 @@ from etcdtui.model.cluster.unread_sources import (
     find_running_lock,
     list_unread_sources,
 )
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import FIND_OVERLOAD_STEP, Cause, Trait, has_trait
 from etcdtui.model.problems.held_steps import make_procedure_wait, wait_for_late_facts
 from etcdtui.model.problems.problem import NodeProblem
@@ -25,6 +25,8 @@ from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outloo
 from etcdtui.model.problems.remedies import make_restore_step
 from etcdtui.model.sources.problems import Fault
 from etcdtui.text import join_with_and
+
+_RUNNING = (Prospect.RESPONDING, Prospect.WAITING_FOR_PEERS)
 
 
 def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Sequence[NodeProblem]) -> NextStep:
@@ -49,6 +51,17 @@ def _choose_cure(view: ClusterView, health: ClusterHealth, problems: Sequence[No
         return replace(step, message=Advice(f"{lead}.", step.message))
     if not ready and health.is_stalled_with_leader:
         return make_manual_step(f"{FIND_OVERLOAD_STEP}.")
+    if not ready and not _are_roles_known(view):
+        names = join_with_and([row.member.label for row in outlook.select_members(*_RUNNING)])
+        check = view.hints.format_instruction(
+            WriteKey.RESTORE, "check whether a restore is needed", view.read_only
+        )
+        message = Advice(
+            f"etcd is running on {names}, but it is unknown which members vote.",
+            "Check port 2380 between them, both ways. If it is open,",
+            lower_first(check),
+        )
+        return make_manual_step(message, fallback=restore)
     if not ready:
         return make_manual_step("Enough members are running. Check port 2380 between them, both ways.")
     if outlook.prospect is Prospect.HOST_DOWN:  # waiting for another member cannot bring quorum back
@@ -76,6 +89,12 @@ def _choose_cure(view: ClusterView, health: ClusterHealth, problems: Sequence[No
         Advice(f"Repair {names or step.node} before you consider a restore.", instruction),
     )
     return replace(step, message=message, fallback=fallback if step.kind is NextStepKind.MANUAL else None)
+
+
+def _are_roles_known(view: ClusterView) -> bool:
+    """Everybody votes in a provisional list, and a saved one may be of other members."""
+    member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
+    return member_list is not None and not member_list.is_provisional
 
 
 def _list_untrusted_hosts(health: ClusterHealth) -> list[str]:

@@ -39,6 +39,10 @@ class DataPosition:
     learners: tuple[str, ...] = ()
     last_write_time: float | None = None  # of its last Lease, in epoch seconds by the writer's clock
 
+    def shows_voter(self, member_id: int) -> bool:
+        """A voter never becomes a learner again. A learner may be stored without its name."""
+        return member_id in self.members and not self.learners
+
 
 @dataclass(frozen=True, slots=True)
 class Survivor:

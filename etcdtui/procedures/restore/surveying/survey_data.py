@@ -226,11 +226,17 @@ def _make_survivor(
         diagnosis = assess_cluster(view).get_diagnosis(member.id) if member else None
         # It may not have applied its own promotion, and would then start as a learner.
         is_stored_as_learner = disk.position is not None and name in disk.position.learners
+        # A saved member list may be older than its promotion.
+        is_listed_as_learner = (
+            member is not None
+            and member.learner
+            and not (disk.position and disk.position.shows_voter(member.id))
+        )
         return replace(
             survivor,
             cannot_start=diagnosis is not None and diagnosis.cause.info.can_return is CanReturn.FATAL_DATA,
             needs_new_log=diagnosis is not None and _may_crash_on_log(diagnosis),
-            is_learner=is_stored_as_learner or (member is not None and member.learner),
+            is_learner=is_stored_as_learner or is_listed_as_learner,
         )
     listed_cluster_id = member_list.cluster_id if member_list else 0
     has_other_id = bool(listed_cluster_id and status.cluster_id and status.cluster_id != listed_cluster_id)
