@@ -12,8 +12,10 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.revision_bump import format_revision_count
+from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.storage.surviving_data import (
     Survivor,
+    is_same_cluster,
     rank_survivors,
 )
 from etcdtui.model.cluster.view import HostView
@@ -110,30 +112,66 @@ def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
                 "Power off the hosts whose data you do not want, then plan again. Or undo that restore.",
                 code=Refusal.NO_HOST,
             )
-    if old := next((old for old in survey.moved if _may_be_newer(old, survivor)), None):
-        is_dated = None not in (old.last_write_time, survivor.last_write_time)
+    written_at = survivor.last_write_time or _find_earliest_last_write(survey, survivor)
+    candidates = [old for old in survey.moved if _may_be_newer(old, written_at)]
+    if not candidates:
+        return
+    choose = Advice(
+        f"To continue with the data on {survivor.host},",
+        choose_wording(
+            f"press {WriteKey.RESTORE.key}, then o, and choose it.",
+            Advice("run:", format_cli_command("restore --quorum --host", survivor.host)),
+        ),
+    )
+    if survivor.last_write_time and (newer := next((old for old in candidates if old.last_write_time), None)):
         raise NotAllowed(
-            f"A restore or an undo has moved data aside on {old.host} that "
-            f"{'was' if is_dated else 'may have been'} written later than the data on {survivor.host}.",
+            f"A restore or an undo has moved data aside on {newer.host} that was written later than the "
+            f"data on {survivor.host}.",
             Advice(
-                f"To return to that data, undo the restore ({format_key(WriteKey.UNDO_RESTORE)}). "
-                f"To continue with the data on {survivor.host},",
-                choose_wording(
-                    f"press {WriteKey.RESTORE.key}, then o, and choose it.",
-                    Advice("run:", format_cli_command("restore --quorum --host", survivor.host)),
-                ),
+                f"To return to that data, undo the restore ({format_key(WriteKey.UNDO_RESTORE)}).", choose
             ),
             code=Refusal.NO_HOST,
         )
+    # That restore may be months old, so nothing speaks for undoing it.
+    old = candidates[0]
+    known_time = (
+        f" It was last written at {_format_time(old.last_write_time)}." if old.last_write_time else ""
+    )
+    raise NotAllowed(
+        f"A restore or an undo has moved data aside on {old.host} that may have been written later than the "
+        f"data on {survivor.host}.{known_time}",
+        Advice("If the cluster has worked since that restore, its present data is newer.", choose),
+        code=Refusal.NO_HOST,
+    )
 
 
-def _may_be_newer(old: Survivor, survivor: Survivor) -> bool:
+def _find_earliest_last_write(survey: Survey, survivor: Survivor) -> float | None:
+    """Return a time up to which the survivor has all writes, from copies that are not ahead of it."""
+    copies = [
+        (other.member_ids, other.revision, other.last_write_time)
+        for other in survey.survivors
+        if other.is_usable
+    ]
+    copies += [
+        (backup.member_ids, backup.revision or 0, backup.taken_at) for backup in list_own_backups(survey.view)
+    ]
+    times = (
+        written_at
+        for member_ids, revision, written_at in copies
+        if 0 < revision <= survivor.revision and is_same_cluster(member_ids, survivor.member_ids)
+    )
+    return max(filter(None, times), default=None)
+
+
+def _may_be_newer(old: Survivor, written_at: float | None) -> bool:
     """A restore raises the revision, so only the times of the last writes can be compared."""
     if not old.foreign or old.position is None or old.is_empty:
         return False
-    if old.last_write_time is None or survivor.last_write_time is None:
-        return True
-    return survivor.last_write_time < old.last_write_time
+    return old.last_write_time is None or written_at is None or written_at < old.last_write_time
+
+
+def _format_time(timestamp: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M", time.localtime(timestamp))
 
 
 def explain_snapshot_route(candidate: RecoveryHostCandidate) -> str:
@@ -231,5 +269,4 @@ def describe_usual_loss(survey: Survey, survivor: Survivor) -> str:
 def _describe_writes_after(database: Survivor) -> str:
     if database.last_write_time is None:
         return "the writes after it was moved aside, which cannot be counted"
-    written_at = time.strftime("%Y-%m-%d %H:%M", time.localtime(database.last_write_time))
-    return f"everything written since {written_at}"
+    return f"everything written since {_format_time(database.last_write_time)}"

@@ -79,6 +79,21 @@ def test_survivor_must_be_named_unless_it_is_known_to_be_newer_than_replaced_dat
     assert make_quorum_decision(survey, "masternode2").recovery.host == "masternode2"
 
 
+@pytest.mark.parametrize("is_peer_dated", [True, False])
+def test_survivor_without_a_time_is_dated_by_its_peers_and_leads_to_no_undo(is_peer_dated):
+    survey = make_quorum_survey(900, 950, 900)
+    first, survivor, _ = (
+        replace(data, position=replace(data.position, members=(1, 2, 3))) for data in survey.survivors
+    )
+    old = replace(survivor, is_moved=True, foreign=True, last_write_time=first.last_write_time - 90 * 86400)
+    peer = first if is_peer_dated else replace(first, last_write_time=None)
+    survivor = replace(survivor, last_write_time=None)
+    survey = replace(make_quorum_survey(surviving=(peer, survivor)), moved=(old,))
+    with nullcontext() if is_peer_dated else pytest.raises(NotAllowed) as refusal:
+        assert make_quorum_decision(survey).recovery.host == "masternode2"
+    assert is_peer_dated or "undo" not in refusal.value.hint
+
+
 def test_discarding_newer_data_of_another_member_requires_a_typed_phrase() -> None:
     decision = make_quorum_decision(make_quorum_survey(900, 950, 900), "masternode1")
     assert [a.phrase for a in decision.accept] == ["lose 50 revisions"] and decision.lost.startswith(
