@@ -29,10 +29,17 @@ def require_same_cluster(view: ClusterView, kind_name: str, planned_id: str = ""
     if problem is not None and problem.fault is Fault.OTHER_CLUSTER and (kind.needs_locks or kind.uses_api):
         raise NotAllowed(problem.message, problem.hint, code=Refusal.OTHER_CLUSTER)
     live_id = get_live_cluster_id(view)
-    if planned_id and live_id and planned_id != live_id:
+    if not planned_id or live_id in ("", planned_id):
+        return
+    planned, live = sanitize(planned_id, 60), sanitize(live_id, 60)
+    if live_id != get_confirmed_cluster_id(view):  # only the login says so, and the hosts may be right
         raise NotAllowed(
-            f"The run was planned for cluster {sanitize(planned_id, 60)}, "
-            f"but {view.name} now leads to cluster {sanitize(live_id, 60)}.",
-            "Resume it with the kubeconfig and the hosts that it started with, or abandon it.",
+            f"The kubeconfig leads to cluster {live}, but the run belongs to cluster {planned}.",
+            "Resume it with a kubeconfig of the run's cluster, or with none.",
             code=Refusal.OTHER_CLUSTER,
         )
+    raise NotAllowed(
+        f"The run was planned for cluster {planned}, but {view.name} now leads to cluster {live}.",
+        "Resume it with the kubeconfig and the hosts that it started with, or abandon it.",
+        code=Refusal.OTHER_CLUSTER,
+    )
