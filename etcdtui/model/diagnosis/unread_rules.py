@@ -9,7 +9,7 @@ from etcdtui.guidance.hints import cite_hint
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.sources.problems import Fault
-from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, advise_on_rejected_login, describe_unknown
 
 
 def advise_waiting_for_answer(view: ClusterView) -> str:
@@ -34,6 +34,8 @@ def diagnose_unread(view: ClusterView, summary: str, unknowns: Sequence[Unknown]
         step: str = Advice("Check the live cluster:", view.hints.format_cli_command("status"))
     elif UnknownReason.NOT_CONFIGURED in reasons:
         step = "Open the cluster with a kubeconfig: the etcd operator adds the members through the API"
+    elif advice := advise_on_rejected_login(unknowns):
+        step = advice
     elif UnknownReason.FORBIDDEN in reasons:
         step = "Check again with a login that can read it"
     elif view.api_gap is None:

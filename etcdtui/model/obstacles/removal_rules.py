@@ -31,7 +31,13 @@ from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind, format_as_clause
 from etcdtui.model.obstacles.situation import Situation
 from etcdtui.model.obstacles.successor_rules import PERMISSION_ADVICE, format_exchange_command
-from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, get_seen
+from etcdtui.model.sources.unknown import (
+    Unknown,
+    UnknownReason,
+    advise_on_rejected_login,
+    describe_unknown,
+    get_seen,
+)
 from etcdtui.text import sanitize
 
 
@@ -86,7 +92,9 @@ def require_host_reachable_or_down(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle(Refusal.NO_API, reason, advise_on_missing_api(view))
     if isinstance(nodes, Unknown) and view.api_configured and (nodes.is_late or not is_responding):
         reason = f"replacing it requires the API, which has not shown {describe_unknown([nodes])}"
-        if nodes.reason is UnknownReason.FORBIDDEN:
+        if advice := advise_on_rejected_login([nodes]):
+            yield Obstacle(Refusal.NO_API, reason, advice)
+        elif nodes.reason is UnknownReason.FORBIDDEN:
             yield Obstacle(Refusal.NO_ACCESS, reason, PERMISSION_ADVICE)
         else:
             yield Obstacle(Refusal.NO_API, reason, API_WAIT_ADVICE, kind=ObstacleKind.UNKNOWN)

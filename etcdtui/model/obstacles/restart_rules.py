@@ -17,7 +17,13 @@ from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, NodeFacts
 from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind, format_as_clause
 from etcdtui.model.obstacles.situation import Situation
-from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, list_unknown
+from etcdtui.model.sources.unknown import (
+    Unknown,
+    UnknownReason,
+    advise_on_rejected_login,
+    describe_unknown,
+    list_unknown,
+)
 from etcdtui.text import format_count, join_with_and, sanitize
 
 RESTARTING_OPERATORS = (*CONTROL_PLANE_OPERATORS, "machine-config")
@@ -149,10 +155,11 @@ class _RestartRule:
                 # The API cannot answer, so waiting is useless.
                 source = replace(source, reason=UnknownReason.FAILED)
             is_forbidden = source.reason is UnknownReason.FORBIDDEN
+            hint = "Use a login that can read it." if is_forbidden else "Try again when the API answers."
             yield Obstacle(
                 Refusal.NO_API,
                 f"it is unknown whether {question}. Not read: {describe_unknown([source])}",
-                "Use a login that can read it." if is_forbidden else "Try again when the API answers.",
+                advise_on_rejected_login([source]) or hint,
                 kind=ObstacleKind.UNCHECKED,
                 source=source,
             )

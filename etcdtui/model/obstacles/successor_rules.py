@@ -15,7 +15,12 @@ from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation
-from etcdtui.model.sources.unknown import UnknownReason, describe_unknown, list_unknown
+from etcdtui.model.sources.unknown import (
+    UnknownReason,
+    advise_on_rejected_login,
+    describe_unknown,
+    list_unknown,
+)
 
 PERMISSION_ADVICE = "Log in as a user with that permission."
 
@@ -27,7 +32,9 @@ def require_etcd_operator(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle(Refusal.NO_API, "that requires the API", advise_on_missing_api(view))
     elif unread := list_unknown(has_operator, view.platform.nodes):
         reason = f"that requires the API, which has not shown {describe_unknown(unread)}"
-        if any(part.reason is UnknownReason.FORBIDDEN for part in unread):
+        if advice := advise_on_rejected_login(unread):
+            yield Obstacle(Refusal.NO_API, reason, advice)
+        elif any(part.reason is UnknownReason.FORBIDDEN for part in unread):
             yield Obstacle(Refusal.NO_ACCESS, reason, PERMISSION_ADVICE)
         else:
             yield Obstacle(Refusal.NO_API, reason, "Wait until it answers.", kind=ObstacleKind.UNKNOWN)

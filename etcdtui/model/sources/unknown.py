@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TypeVar
 
-from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault, Problem
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.text import join_with_and, sanitize
 
 T = TypeVar("T")
@@ -62,7 +62,9 @@ class Unknown:
     def from_problem(cls, subject: str, problem: Problem) -> Unknown:
         if problem.fault is Fault.NOT_SAVED:
             return cls(subject, UnknownReason.NOT_SAVED)
-        is_forbidden = problem.fault in ACCESS_FAULTS
+        if problem.fault is Fault.LOGIN:
+            return cls(subject, UnknownReason.FORBIDDEN, problem, "access was refused")
+        is_forbidden = problem.fault is Fault.PERMISSION
         return cls(subject, UnknownReason.FORBIDDEN if is_forbidden else UnknownReason.FAILED, problem)
 
     @property
@@ -95,6 +97,13 @@ def is_absent(fact: object) -> bool:
 
 def list_unknown(*facts: object) -> tuple[Unknown, ...]:
     return tuple(fact for fact in facts if isinstance(fact, Unknown))
+
+
+def advise_on_rejected_login(unknowns: Iterable[Unknown]) -> str:
+    """Return the cure of a login that was not accepted at all, or "". No permission helps against that."""
+    problems = (unknown.problem for unknown in unknowns if unknown.problem is not None)
+    rejection = next((problem for problem in problems if problem.fault is Fault.LOGIN), None)
+    return "" if rejection is None else rejection.hint or "Log in again."
 
 
 def describe_unknown(unknowns: Iterable[Unknown], *, brief: bool = False) -> str:
