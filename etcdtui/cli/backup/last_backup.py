@@ -67,14 +67,17 @@ def _means_last_backup(argument: str) -> bool:
 
 def _choose_last_backup(cluster: Cluster) -> Backup:
     """Also tell the user about a newer backup that is passed over. Raises ConfigError."""
-    from etcdtui.model.advice.backup_proposal import find_last_backup, find_proposed_backup
-    from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
+    from etcdtui.model.advice.backup_proposal import (
+        describe_missing_proposal,
+        find_last_backup,
+        find_proposed_backup,
+    )
 
     view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
     last, newest = find_last_backup(view), find_proposed_backup(view)
     if last is None:
         raise ConfigError(
-            qualify_missing_backup(view, f"No usable backup of {sanitize(view.name)} was found"),
+            describe_missing_proposal(view),
             Advice("Specify a file, or list all backups:", format_cli_command("backups")),
         )
     if newest is not None and newest.stamp != last.stamp:

@@ -12,13 +12,33 @@ from etcdtui.model.cluster.storage.backup_inventory import (
     list_own_backups,
 )
 from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
+from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.text import sanitize
 
 
 def find_proposed_backup(view: ClusterView, *, without: Backup | None = None) -> Backup | None:
     """Return the backup that a restore uses by default, even if it is packed or not verified."""
     regular = _list_regular_backups(view)
     return find_best_backup(view, (backup for backup in regular if backup is not without))
+
+
+def find_passed_over_backup(view: ClusterView) -> Backup | None:
+    """Return the best of the usable backups that must be chosen by name."""
+    own_backups = list_own_backups(view)
+    return find_best_backup(view, (b for b in own_backups if b.is_pre_restore or b.is_pre_update))
+
+
+def describe_missing_proposal(view: ClusterView) -> str:
+    """Say why ``find_proposed_backup`` has no result."""
+    name, backup = sanitize(view.name), find_passed_over_backup(view)
+    if backup is None:
+        return qualify_missing_backup(view, f"No usable backup of {name} was found")
+    origin = "OpenShift took before an update" if backup.is_pre_update else "was taken just before a restore"
+    return (
+        f"{qualify_missing_backup(view, f'No regular backup of {name} was found')} "
+        f"There is the backup {backup.stamp}, which {origin}. It is used only if you choose it."
+    )
 
 
 def find_last_backup(view: ClusterView) -> Backup | None:

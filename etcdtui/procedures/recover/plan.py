@@ -16,7 +16,11 @@ from etcdtui.guidance.current_hints import (
 )
 from etcdtui.guidance.hints import ReadKey, explain_hint
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.backup_proposal import find_best_backup, find_proposed_backup
+from etcdtui.model.advice.backup_proposal import (
+    describe_missing_proposal,
+    find_best_backup,
+    find_proposed_backup,
+)
 from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.cluster.storage.backup_inventory import (
@@ -24,7 +28,7 @@ from etcdtui.model.cluster.storage.backup_inventory import (
     is_from_other_cluster,
     list_own_backups,
 )
-from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations, qualify_missing_backup
+from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown, list_unknown
 from etcdtui.procedures.backup.downloads.fetch_plan import find_backup_by_stamp, make_fetch_refusal
@@ -108,7 +112,7 @@ class RecoverRequest:
                     message, "Check the backup directory, then try again.", code=Refusal.STALE_DATA
                 )
             raise NotAllowed(
-                qualify_missing_backup(view, f"No usable backup of {view.name} was found"),
+                describe_missing_proposal(view),
                 Advice("To list all backups, run:", format_cli_command("backups")),
                 code=Refusal.NO_BACKUP,
             )

@@ -15,6 +15,8 @@ from etcdtui.guidance.current_hints import (
 from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import (
+    describe_missing_proposal,
+    find_passed_over_backup,
     find_proposed_backup,
     find_unreachable_newer_backup,
     list_undamaged_copies,
@@ -32,7 +34,6 @@ from etcdtui.model.cluster.storage.surviving_data import (
     format_backup_label,
     has_comparable_revisions,
 )
-from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.state_directory.saved_inventory import get_inventory_path
 from etcdtui.procedures.backup.downloads.fetch_plan import (
@@ -51,16 +52,16 @@ def find_backup(view: ClusterView, stamp: str | None) -> Backup:
     if stamp is None:
         proposed = find_proposed_backup(view)
         if proposed is None:
-            raise NotAllowed(
-                qualify_missing_backup(view, f"No usable backup of {view.name} was found"),
-                Advice(
-                    "List all backups with",
-                    format_cli_command("backups"),
-                    "For a backup kept elsewhere:",
-                    format_cli_command("restore --dry-run --backup FOLDER"),
-                ),
-                code=Refusal.NO_BACKUP,
+            hint = Advice(
+                "List all backups with",
+                format_cli_command("backups"),
+                "For a backup kept elsewhere:",
+                format_cli_command("restore --dry-run --backup FOLDER"),
             )
+            if passed_over := find_passed_over_backup(view):
+                command = format_cli_command("restore --dry-run --backup", passed_over.stamp)
+                hint = Advice("To see its plan, run:", command)
+            raise NotAllowed(describe_missing_proposal(view), hint, code=Refusal.NO_BACKUP)
         return proposed
     return find_backup_by_stamp(view, stamp)
 

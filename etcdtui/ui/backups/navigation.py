@@ -9,10 +9,9 @@ from textual import on
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.backup_proposal import find_proposed_backup
+from etcdtui.model.advice.backup_proposal import describe_missing_proposal, find_proposed_backup
 from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import choose_download_source, list_own_backups
-from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.ui import requests
 from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.base import BaseApp
@@ -115,9 +114,7 @@ class BackupActions(BaseApp):
         elif proposed := find_proposed_backup(self.cluster.view()):
             self.controller.fetch_backup(proposed.stamp, then=self.action_recover)
         else:
-            message = qualify_missing_backup(
-                self.cluster.view(), "No usable backup of this cluster was found"
-            )
+            message = describe_missing_proposal(self.cluster.view())
             self.show_error(NotAllowed(message, "Type :backups to list all backups.", code=Refusal.NO_BACKUP))
 
     def _compare_backups(self, before: Backup, after: Backup) -> None:
