@@ -11,7 +11,6 @@ from tests.simulation.starts import STARTS
 OTHER_RELEASE_SHARE = 0.5
 SLOW_LINK_SHARE = 0.5
 UPDATE_SHARE, RELIED_ON_UPDATE_SHARE = 0.1, 0.25
-_RELY_ON_BACKUP = ("maintenance", "defragment")
 _UPTIMES = (5, 20, 60, 150, 300, 600, 900)  # seconds
 _RELEASES = ("4.12", "4.14", "4.22", "4.22")
 _RELEASES_WITHOUT_HOOKS = ("4.5", "4.10")
@@ -62,7 +61,7 @@ def _draw_past(case):
     chance, past = random.Random(f"past {case.seed}"), Past()
     if Trait.RESTARTING_MEMBER in case.traits:
         past = replace(past, uptime=chance.choice(_UPTIMES))
-    share = RELIED_ON_UPDATE_SHARE if case.start.startswith(_RELY_ON_BACKUP) else UPDATE_SHARE
+    share = RELIED_ON_UPDATE_SHARE if case.start == "maintenance" else UPDATE_SHARE
     if STARTS[case.start].cluster.get("has_operator", True) and chance.random() < share:
         past = replace(past, update=chance.choice((Update.PATCH, Update.MINOR)))
     return replace(case, past=past)

@@ -186,7 +186,7 @@ def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | N
     """
     from etcdtui.cli.backup import backups_text, prometheus_metrics
     from etcdtui.model.backups.locations import LocationKind
-    from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
+    from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
 
     with open_cluster(config) as (cluster, _):
         view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
@@ -204,7 +204,7 @@ def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | N
                 wrap_column = header.index("WHERE") if is_backup_row else 0
                 print(wrap_for_terminal(line, column=wrap_column))
             print_access_faults(view, " ".join(lines))
-        last_verified = find_latest_verified_backup(view)
+        last_verified = find_latest_current_backup(view)
         is_protected = (
             last_verified is not None
             and last_verified.is_off_cluster

@@ -17,8 +17,10 @@ if TYPE_CHECKING:
 def format_backup_table(view: ClusterView) -> Iterator[str]:
     """Yield a line for each backup, newest first, and then for each location that could not be listed."""
     from etcdtui.model.cluster.storage.backup_inventory import (
+        describe_outdating_event,
         describe_searched_directories,
         is_from_other_cluster,
+        list_own_backups,
     )
     from etcdtui.ui.backups.symbols import format_backup_status
     from etcdtui.ui.rendering.styled_text import Role
@@ -32,11 +34,14 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
     rows = [("TAKEN", "AGE", "SIZE", "REVISION", "VERIFIED", "WHERE")] if view.known_backups else []
     row_tones = [(Tone.MUTED,) * len(titles) for titles in rows]
     tones_by_role = {Role.GOOD: Tone.GOOD, Role.WARN: Tone.WARN, Role.BAD: Tone.BAD, Role.MUTED: Tone.MUTED}
+    newest = next(iter(list_own_backups(view)), None)
+    event = describe_outdating_event(view, newest) if newest else ""
     for backup in view.known_backups:
         age_seconds = backup.age(view.now)
         age_text = "?" if age_seconds is None else format_duration(age_seconds)
         age_tone = Tone.PLAIN
-        if age_seconds is not None and age_seconds > view.max_backup_age:
+        is_too_old = age_seconds is not None and age_seconds > view.max_backup_age
+        if is_too_old or (backup is newest and event):
             age_text, age_tone = f"{age_text}, old", Tone.WARN
         revision = format_number(backup.revision) if backup.revision is not None else ""
         state, role = format_backup_status(backup, is_from_other_cluster(view, backup))
@@ -52,6 +57,8 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
             for cell, alignment, width in zip(cells, "<>>><", widths, strict=False)
         )
         yield ColouredText(*zip((*aligned, locations), tones, strict=True))
+    if event:
+        yield ColouredText((f"The last backup is from before {event}. Take a new one.", Tone.WARN))
     yield from (ColouredText((reason, Tone.WARN)) for reason in listing_errors)
 
 

@@ -10,7 +10,11 @@ from typing import TYPE_CHECKING
 
 from etcdtui.local_files import PART_SUFFIX, LocalFileError, translate_os_errors
 from etcdtui.model.backups.locations import Backup, Location, LocationKind
-from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster, list_own_backups
+from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_outdating_event,
+    is_from_other_cluster,
+    list_own_backups,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.terminal_output import print_line
 from etcdtui.text import sanitize
@@ -24,6 +28,8 @@ _BACKUP_METRIC_HELP = {
     "etcdtui_backup_last_proven_timestamp_seconds": "When this location's last verified backup was taken.",
     "etcdtui_backup_last_proven_size_bytes": "Size of both files of that backup.",
     "etcdtui_backup_last_proven_revision": "The etcd revision in that backup.",
+    "etcdtui_backup_last_proven_outdated": "Whether that backup is known to be from before a restore or an "
+    "update (1) or not (0).",
     "etcdtui_backup_place_listed": "Whether this location could be listed (1) or not (0).",
     "etcdtui_backup_last_run_timestamp_seconds": "Time of the backup run that wrote this file.",
     "etcdtui_backup_last_run_success": "Whether that run stored a verified backup in every location (1) or "
@@ -64,6 +70,8 @@ def format_backup_metrics(view: ClusterView, *, success: bool | None = None) -> 
             add_sample("etcdtui_backup_last_proven_timestamp_seconds", last_verified.taken_at, **labels)
             add_sample("etcdtui_backup_last_proven_size_bytes", last_verified.size, **labels)
             add_sample("etcdtui_backup_last_proven_revision", last_verified.revision or 0, **labels)
+            is_outdated = bool(describe_outdating_event(view, last_verified))
+            add_sample("etcdtui_backup_last_proven_outdated", int(is_outdated), **labels)
     if success is not None:
         samples |= _make_run_samples(view.storage_name, view.now, success)
     return _format_metrics(

@@ -14,11 +14,11 @@ from etcdtui.model.backups.locations import Backup, BackupCopy, Location, Locati
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_outdating_event,
     describe_searched_directories,
     find_all_pending_uploads,
     find_latest_current_backup,
     find_latest_verified_backup,
-    is_from_before_restore,
     list_own_backups,
 )
 from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source
@@ -55,14 +55,14 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
         return  # A location that has not been listed yet may have the missing backup.
     elif latest is None:
         yield _make_no_verified_backup_finding(view, health)
-    elif is_from_before_restore(view, latest):
+    elif event := describe_outdating_event(view, latest):
         yield Finding(
             FindingCode.BACKUP_OLD,
             "backup",
             Severity.WARNING,
-            "The last verified backup is from before a restore.",
+            f"The last verified backup is from before {event}.",
             make_rows("Backup", _describe_backup_locations(latest))
-            + make_rows("Risk", "It may lack the data that the cluster continued from."),
+            + make_rows("Risk", "Restoring it would not bring the cluster back as it is now."),
             advise_taking_backup(view, health),
         )
     elif _get_backup_age(view, latest) > view.max_backup_age:
@@ -157,6 +157,8 @@ def find_backup_to_verify(view: ClusterView) -> Backup | None:
     """Return the newest backup if it is recent and lacks only a verification. No new one is needed then."""
     newest = next(iter(list_own_backups(view)), None)
     if newest is None or newest.is_verified or newest.dirty or not newest.is_usable:
+        return None
+    if describe_outdating_event(view, newest):
         return None
     return newest if _get_backup_age(view, newest) <= view.max_backup_age else None
 

@@ -141,7 +141,12 @@ class FindingCode(PublicCode):
     BACKUP_AGE_UNKNOWN = "backup-age-unknown", "the last backup is dated in the future", 4
     BACKUPS_TOO_MANY = "backups-too-many", "a host has more backups than can be listed", 8
     BACKUP_GOOD = "backup-good", "a recent, verified backup exists off the cluster", 8
-    BACKUP_OLD = "backup-old", "the last backup is too old, or from before a restore", 4, StepOrder.BACKUP
+    BACKUP_OLD = (
+        "backup-old",
+        "the last backup is too old, or from before a restore or an update",
+        4,
+        StepOrder.BACKUP,
+    )
     BACKUP_NOT_OFF_CLUSTER = "backup-not-off-cluster", "no recent backup has a copy off the cluster", 4
     BACKUP_UNVERIFIED = "backup-unverified", "no usable backup has been verified", 4
     BACKUP_ON_CLUSTER = "backup-on-cluster", "a backup exists only on the hosts", 8

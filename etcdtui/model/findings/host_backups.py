@@ -12,7 +12,11 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
-from etcdtui.model.cluster.storage.backup_inventory import describe_searched_directories, list_own_backups
+from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_outdating_event,
+    describe_searched_directories,
+    list_own_backups,
+)
 from etcdtui.model.cluster.unread_sources import SourceKind, find_running_lock, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
@@ -74,9 +78,11 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
         )
         return
     age, latest = min(ages, key=lambda entry: entry[0])
-    if age > view.max_backup_age:
+    event = describe_outdating_event(view, latest)
+    if event or age > view.max_backup_age:
         code, severity = FindingCode.BACKUP_OLD, Severity.WARNING
-        summary = f"The last backup is {text.format_duration(age)} old."
+        state = f"from before {event}" if event else f"{text.format_duration(age)} old"
+        summary = f"The last backup is {state}."
         step = advise_taking_backup(view, health)
     else:
         code, severity = FindingCode.BACKUP_ON_CLUSTER, Severity.ADVICE

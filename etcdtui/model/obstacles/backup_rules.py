@@ -10,8 +10,8 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_outdating_event,
     find_latest_verified_backup,
-    is_from_before_restore,
     is_from_other_cluster,
     list_own_backups,
 )
@@ -34,8 +34,8 @@ def require_recent_backup(situation: Situation) -> Iterator[Obstacle]:
         backups = _list_off_cluster_backups(view)
         if backups and all(backup.age(view.now) is None for backup in backups):
             hints.append(f"Backup {backups[0].stamp} is dated in the future.")
-    elif is_from_before_restore(view, newest):
-        reason = "the last verified backup off the cluster is from before a restore"
+    elif event := describe_outdating_event(view, newest):
+        reason = f"the last verified backup off the cluster is from before {event}"
     elif (newest.age(view.now) or 0.0) > view.max_backup_age:
         reason = f"{describe_newest_backup(view)}, but the limit is {format_duration(view.max_backup_age)}"
     else:

@@ -9,7 +9,10 @@ from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_before_restore
+from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_outdating_event,
+    find_latest_verified_backup,
+)
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred
@@ -62,8 +65,8 @@ def _check_age(view: ClusterView, max_age: float, allow_forced: bool = False) ->
             view, "No verified backup was found off the cluster", off_cluster=True
         )
         return CheckResult(False, Advice(missing, hint), code=Refusal.NO_BACKUP)
-    if is_from_before_restore(view, backup):
-        outdated = "The last verified backup off the cluster is from before a restore, and may lack its data."
+    if event := describe_outdating_event(view, backup):
+        outdated = f"The last verified backup off the cluster is from before {event}."
         return CheckResult(False, Advice(outdated, hint), code=Refusal.NO_BACKUP)
     backup_age = view.now - backup.taken_at if backup.taken_at is not None else None
     if backup_age is None or backup_age > max_age:

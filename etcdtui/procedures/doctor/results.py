@@ -63,7 +63,7 @@ class DoctorCode(PublicCode):
     WRONG_KEY = "wrong-key", "the configured key does not decrypt the backups"
     BACKUP_MISSING = "backup-missing", "no usable backup was found"
     BACKUP_UNVERIFIED = "backup-unverified", "no usable backup has been verified"
-    BACKUP_OLD = "backup-old", "the last backup is too old, or from before a restore"
+    BACKUP_OLD = "backup-old", "the last backup is too old, or from before a restore or an update"
     BACKUP_AGE_UNKNOWN = "backup-age-unknown", "the last backup is dated in the future"
     BACKUP_NOT_OFF_CLUSTER = "backup-not-off-cluster", "no recent backup has a copy off the cluster"
     REHEARSAL_MISSING = "rehearsal-missing", "no restore has been rehearsed"

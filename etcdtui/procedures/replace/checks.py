@@ -32,8 +32,8 @@ from etcdtui.model.cluster.failure_evidence import (
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_outdating_event,
     find_latest_verified_backup,
-    is_from_before_restore,
 )
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
@@ -469,8 +469,10 @@ def describe_quorum_after_removal(view: ClusterView, member_id: int) -> str:
 
 def _describe_newest_backup(view: ClusterView, now: float) -> str:
     backup = find_latest_verified_backup(view, off_cluster=True, allow_forced=True)
-    if backup is None or is_from_before_restore(view, backup):
+    if backup is None:
         return "NONE verified off the cluster"
+    if event := describe_outdating_event(view, backup):
+        return f"NONE verified off the cluster since {event}"
     age_text = f", {format_duration(now - backup.taken_at)} old" if backup.taken_at is not None else ""
     return f"{'forced, ' if backup.dirty else ''}verified, off the cluster{age_text}"
 

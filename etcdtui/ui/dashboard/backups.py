@@ -16,7 +16,11 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
-from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity, list_own_backups
+from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_outdating_event,
+    get_cluster_identity,
+    list_own_backups,
+)
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Problem
@@ -115,6 +119,7 @@ class BackupsPane(SortableTable[BackupRow]):
         self._known_backups: tuple[Backup, ...] = ()
         self._unfinished_copies: list[Backup] = []  # shown in the row of their backup
         self._newest_backup: Backup | None = None
+        self._is_newest_outdated = False
         self._unavailable: tuple[UnavailableLocation, ...] = ()
         # What the cells depend on, apart from the backup itself
         self._cell_inputs: tuple[object, ...] = ()
@@ -166,6 +171,8 @@ class BackupsPane(SortableTable[BackupRow]):
         self._now = view.now
         self._newest_backup = next(iter(list_own_backups(view)), None)
         self._too_old_before = view.now - view.max_backup_age
+        newest = self._newest_backup
+        self._is_newest_outdated = newest is not None and bool(describe_outdating_event(view, newest))
         self._listing_ages = {
             host.name: format_age_if_stale(host.facts, view.now, HOST_MAX_AGE_SECONDS) for host in view.hosts
         }
@@ -218,7 +225,8 @@ class BackupsPane(SortableTable[BackupRow]):
         return (f"{text}, old", Role.WARN) if backup is self._newest_backup else (text, Role.MUTED)
 
     def _is_too_old(self, backup: Backup) -> bool:
-        return (backup.taken_at or 0.0) < self._too_old_before
+        is_outdated = self._is_newest_outdated and backup is self._newest_backup
+        return is_outdated or (backup.taken_at or 0.0) < self._too_old_before
 
     def _format_status_cell(self, backup: Backup) -> Span:
         return format_backup_status(backup, backup.is_foreign_to(self._cluster))

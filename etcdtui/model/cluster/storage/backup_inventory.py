@@ -7,6 +7,7 @@ from functools import lru_cache
 
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
+from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.unknown import Unknown
@@ -102,12 +103,28 @@ def find_latest_verified_backup(
 
 
 def find_latest_current_backup(view: ClusterView, *, off_cluster: bool = False) -> Backup | None:
-    """Like ``find_latest_verified_backup``, but never one from before a restore. Only this can be fresh."""
+    """Like ``find_latest_verified_backup``, but never an outdated one. Only this can be fresh."""
     backup = find_latest_verified_backup(view, off_cluster=off_cluster)
-    return None if backup is None or is_from_before_restore(view, backup) else backup
+    return None if backup is None or describe_outdating_event(view, backup) else backup
 
 
-def is_from_before_restore(view: ClusterView, backup: Backup) -> bool:
+def describe_outdating_event(view: ClusterView, backup: Backup) -> str:
+    """Return what has made the backup outdated whatever its age, as a phrase to follow "from before", or "".
+
+    A release that is unknown outdates nothing. A restore asks about it.
+    """
+    if _is_from_before_restore(view, backup):
+        return "a restore"
+    saved = backup.description.openshift.version if backup.description else ""
+    running = view.openshift.version
+    saved_version, running_version = parse_version(saved), parse_version(running)
+    # If the backup's release is the later one, the view has not yet seen the update.
+    if saved != running and saved_version and running_version and saved_version <= running_version:
+        return f"the update from {sanitize(saved, 40)} to {sanitize(running, 40)}"
+    return ""
+
+
+def _is_from_before_restore(view: ClusterView, backup: Backup) -> bool:
     """Return whether a member shows that a restore or an undo has changed its data since."""
     member_list = view.member_list
     statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
