@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.openshift.api_objects import NAMESPACE, parse_conditions
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, text_at
 from etcdtui.text import format_count, join_with_and, sanitize
@@ -16,6 +17,7 @@ OPERATOR_PATHS = {
     for name in ("etcd", "kubeapiserver", "kubecontrollermanager", "kubescheduler")
 }
 """Resources by their name in ``oc patch``, in the order of the rollouts after a restore."""
+POD_BY_OPERATOR = {pod.replace("-", ""): pod for pod in CONTROL_PLANE_OPERATORS}
 
 SECRETS_PATH = f"/api/v1/namespaces/{NAMESPACE}/secrets"
 

@@ -11,8 +11,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from etcdtui.model.cluster.probes.container_exits import describe_exit, is_failed_run
 from etcdtui.openshift.json_values import parse_timestamp, text_at
 from etcdtui.openshift.paths import Layout
+from etcdtui.openshift.pod_containers import list_latest_runs
+from etcdtui.text import sanitize
 
 NETWORK_PATH = "/apis/config.openshift.io/v1/networks/cluster"
 OVN_NETWORK_TYPE = "OVNKubernetes"
@@ -32,6 +35,7 @@ class OvnPod:
     node: str
     created: float
     ready: bool
+    failure: str = ""  # a sentence about a container that has exited
 
     @property
     def path(self) -> str:
@@ -56,10 +60,16 @@ def parse_pods(items: Iterable[Mapping[str, Any]], app: str) -> tuple[OvnPod, ..
         )
         created = parse_timestamp(meta.get("creationTimestamp")) or 0.0
         ready = ready and not meta.get("deletionTimestamp")
-        pods.append(
-            OvnPod(str(meta.get("name")), str(meta.get("uid")), str(spec.get("nodeName")), created, ready)
-        )
+        name, node = str(meta.get("name")), str(spec.get("nodeName"))
+        failure = "" if ready else _describe_failure(item, name)
+        pods.append(OvnPod(name, str(meta.get("uid")), node, created, ready, failure))
     return tuple(pods)
+
+
+def _describe_failure(pod: Mapping[str, Any], name: str) -> str:
+    container, runs = list_latest_runs(pod, 0.0)
+    failed = next(filter(is_failed_run, runs), None)
+    return f"The container {container} of {sanitize(name, 253)} {describe_exit(failed)}" if failed else ""
 
 
 def build_reset_command(layout: Layout) -> tuple[str, ...]:

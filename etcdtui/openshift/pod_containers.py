@@ -34,8 +34,24 @@ def parse_pod_containers(
     """
     statuses = dicts_at(pod, "status", "containerStatuses")
     container = next((status for status in statuses if status.get("name") == CONTAINER_NAME), None)
-    if container is None:
-        return ()
+    return drop_stale_signatures(_parse_runs(container, logs, now), now) if container else ()
+
+
+def list_latest_runs(pod: Mapping[str, Any], now: float) -> tuple[str, tuple[ContainerInfo, ...]]:
+    """Return the name of the container that keeps a pod from being ready, and its runs, newest first.
+
+    That is the first one that is not ready, with etcd before its sidecars. Only its status is read.
+    """
+    statuses = sorted(
+        dicts_at(pod, "status", "containerStatuses"), key=lambda status: status.get("name") != CONTAINER_NAME
+    )
+    for status in (*dicts_at(pod, "status", "initContainerStatuses"), *statuses):
+        if status.get("ready") is not True:
+            return sanitize(text_at(status, "name"), 63), _parse_runs(status, ("", ""), now)
+    return "", ()
+
+
+def _parse_runs(container: Mapping[str, Any], logs: Sequence[str], now: float) -> tuple[ContainerInfo, ...]:
     state = dict_at(container, "state")
     last_terminated = dict_at(container, "lastState", "terminated")
     attempt = count_at(container, "restartCount")
@@ -54,7 +70,7 @@ def parse_pod_containers(
         containers.append(
             _parse_container(last_terminated, previous_log, max(0, attempt - 1), now, running=False)
         )
-    return drop_stale_signatures(tuple(containers), now)
+    return tuple(containers)
 
 
 def _parse_container(

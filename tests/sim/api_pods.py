@@ -18,10 +18,10 @@ REFUSED = Readiness(False, "The connection to the server localhost:6443 was refu
 NOT_BALANCED = Readiness(False, "Unable to connect to the server: EOF")
 NO_ETCD = Readiness(False, "Error from server (InternalError)", ("etcd", "etcd-readiness"))
 # A server that cannot open its storage gives up after 20 s, with the same line whatever the reason.
-_STORAGE_ERROR = "F0101 00:00:00.0 18 instance.go:1] Error creating leases: context deadline exceeded"
-_LAST_LINES = {
-    "client certificate": _STORAGE_ERROR,
-    "CA bundle": _STORAGE_ERROR,
+STORAGE_ERROR = "F0101 00:00:00.0 18 instance.go:1] Error creating leases: context deadline exceeded"
+LAST_LINES = {
+    "client certificate": STORAGE_ERROR,
+    "CA bundle": STORAGE_ERROR,
     "crash": "Error: error while parsing encryption provider configuration file",
 }
 
@@ -52,7 +52,7 @@ def _list_containers(host, now):
     pod = host.pods.get("kube-apiserver")
     if pod is None:
         return ()
-    if line := _LAST_LINES.get(host.api_fault):
+    if line := LAST_LINES.get(host.api_fault):
         return (PodContainer("kube-apiserver", "exited", False, 5, 1, created=now - 60, last_lines=(line,)),)
     return (PodContainer("kube-apiserver", "running", created=pod.started_at + host.clock_offset),)
 

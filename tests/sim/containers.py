@@ -16,12 +16,12 @@ def read_containers(host, now, log_status=0):
     lines = ["etcdtui member", f"date {host_now}", "runtime 0"]
     containers = (host.etcd.successor,) if host.has_stray_etcd else (host.etcd, host.previous_etcd)
     for container in filter(None, containers):
-        lines += _format_container(host, container, log_status, now)
+        lines += format_container(host, container, log_status, now)
     output = "\n".join((*lines, f"ended {host_now}", "end", ""))
     return parse_member_probe(output.encode(), host.name, LAYOUT, RequestTimes(now, now)).containers
 
 
-def _format_container(host, container, log_status, now):
+def format_container(host, container, log_status, now):
     fields = {"attempt": container.attempt, "startedAt": _format_time(host, container.started_at)}
     yield f"container {container.id}"
     if container.is_running:
@@ -35,11 +35,11 @@ def _format_container(host, container, log_status, now):
         if container.exit_reason:
             fields["reason"] = container.exit_reason
     yield from (f'inspect     "{name}": {json.dumps(value)},' for name, value in fields.items())
-    yield from (f"log {line}" for line in _format_log(host, container, now))
+    yield from (f"log {line}" for line in format_log(host, container, now))
     yield f"logged {log_status}"
 
 
-def _format_log(host, container, now):
+def format_log(host, container, now):
     last_line = container.last_line
     if container.awaits_member:
         data_note = " but dataDir exists" if host.data else ""
@@ -61,8 +61,7 @@ def _format_log(host, container, now):
         yield _format_entry(host, now, "warn", "failed to publish local member to cluster through raft")
     if container.signalled_at is not None:
         yield _format_entry(host, container.signalled_at, "info", "received signal; shutting down")
-    if last_line:
-        yield last_line
+    yield from last_line.splitlines()
 
 
 def _format_entry(host, time, level, message):

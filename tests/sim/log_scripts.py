@@ -6,7 +6,7 @@ from etcdtui import errors
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.remote.command_wrapping import _EXIT_ON_EOF_SCRIPT
 from etcdtui.shell import load_script
-from tests.sim.containers import _format_log
+from tests.sim.containers import format_log
 
 OPERATOR_POD = "etcd-operator-6d5f7c9b4-x2x7k"
 
@@ -38,7 +38,7 @@ def _list_containers(host):
 
 def _read_container_log(cluster, host, container):
     time = format_timestamp((container.finished_at or cluster.now) + host.clock_offset)
-    return [f"{time} {line}" for line in _format_log(host, container, cluster.now)]
+    return [f"{time} {line}" for line in format_log(host, container, cluster.now)]
 
 
 def _read_journal(cluster, host, unit):

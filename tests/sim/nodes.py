@@ -19,6 +19,7 @@ from etcdtui.lab.operators.provisioning.node_joining import build_node_object
 from etcdtui.openshift import ovn
 from etcdtui.openshift.csrs import BOOTSTRAPPER
 from tests.sim.api import OVN_PODS
+from tests.sim.containers import format_log
 
 NOT_READY_SECONDS = 40.0  # of silence, until a Node is no longer Ready
 BOOT_SECONDS = 60.0  # until the kubelet of a new host requests its first certificate
@@ -163,7 +164,12 @@ class Nodes:
             {"name": "etcd", "ready": is_ready, "state": state, "restartCount": host.etcd.attempt}
         )
         if waiting:
-            last_run = {"exitCode": host.etcd.exit_code, "message": host.etcd.last_line}
+            last_run = {
+                "exitCode": host.etcd.exit_code,
+                "reason": "Error" if host.etcd.exit_code else "Completed",
+                "message": "\n".join(format_log(host, host.etcd, self._cluster.now)),
+                "finishedAt": format_timestamp(host.etcd.finished_at + host.clock_offset),
+            }
             statuses[-1]["lastState"] = {"terminated": last_run}
         elif host.restart_exit_code is not None and host.previous_etcd:
             statuses[-1]["lastState"] = {"terminated": {"exitCode": host.previous_etcd.exit_code}}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import posixpath
 from dataclasses import replace
 
@@ -177,6 +178,7 @@ def inspect_host(cluster, host, *, has_host_access):
     if host.is_etcd_running and host.etcd.stall == "defragmenting":
         started_at = (host.etcd.stalled_at or cluster.now) + host.clock_offset
         directory = replace(directory, defrag_written_at=now - 2, defrag_started_at=started_at - 2)
+    placed_at = host.read_manifest_times().get("etcd")
     logs = PathSize("/var/log", host.disk.total - host.disk.free)
     return HostInspection(
         name=host.name,
@@ -184,6 +186,7 @@ def inspect_host(cluster, host, *, has_host_access):
         clock_offset=host.clock_offset,
         has_manifest=MANIFESTS["etcd"] in host.files,
         manifest_path=MANIFESTS["etcd"],
+        manifest_placed_at=None if placed_at is None else math.floor(placed_at + host.clock_offset),
         runtime_responded=host.is_runtime_up,
         containers=read_containers(host, cluster.now) if host.is_runtime_up else (),
         kubelet=host.kubelet,

@@ -49,6 +49,7 @@ PARTS = (
     Part("lab-archive", _in_live("archive")),
     Part("lab-other", ("live/",)),
     Part("rig-restore", ("rig/test_whole_restore.py",)),
+    Part("rig-pod-crash", ("rig/test_restore_pod_crash.py",)),
     Part("rig-worst-day", ("rig/test_worst_day.py",)),
     Part("rig-power-cut", ("rig/test_power_cut.py",)),
     Part("rig-replace", ("rig/test_replace",)),

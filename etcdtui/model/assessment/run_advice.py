@@ -15,6 +15,7 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.operators.quorum_guard import advise_enabling_by_hand, is_guard_needed_now
+from etcdtui.model.cluster.probes.container_exits import has_crashed
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode, StepOrder
 from etcdtui.model.findings.finding import OPEN_RESTORE_KEY, Finding, Severity
@@ -148,7 +149,7 @@ class RunAdvice:
             action = "abandon it" if self.run.lock.is_interrupted else "have its owner stop and abandon it"
             note = cite_hint(f"The open {self.run.lock.noun} has the lock, so {action} first", key)
             return replace(step, message=Advice(note, step.message))
-        if step.fallback is None:
+        if step.fallback is None or step == self.step:
             return step
         is_held = self._holds_back(step.fallback)
         return replace(step, fallback=self.step if is_held else self._adapt_step(step.fallback))
@@ -171,11 +172,21 @@ class RunAdvice:
         )
 
     def _attribute_to_restore(self, finding: Finding) -> Finding:
-        """Moved data and manifests look like faults. A host that does not answer is not the run's work."""
+        """Moved data and manifests look like faults. A silent host or a crash is not the run's work."""
         row = None if finding.member_id is None else self.health.find_member(finding.member_id)
         if finding.code is not FindingCode.MEMBER_FAILED or row is None or row.host is None:
             return finding
         if row.host.link.problem or not (self.run.lock.is_restore and self.run.has_changed(row.member.id)):
+            return finding
+        if (pod := self.run.failed_restore_pod) and pod.node.member_id == row.member.id:
+            log_rows = make_rows("Log", pod.run.exit_message)
+            return replace(
+                finding,
+                summary=f"The restore pod on {row.member.label} has crashed.",
+                evidence=(*log_rows, *(item for item in finding.evidence if item not in log_rows)),
+            )
+        probe = self.run.view.probes.get(row.member.id)
+        if probe and has_crashed(probe.own_host):
             return finding
         return replace(
             finding,

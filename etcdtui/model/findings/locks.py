@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from etcdtui import text
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.hints import HintStyle, cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
@@ -20,10 +21,11 @@ from etcdtui.model.cluster.lock import (
     RunState,
 )
 from etcdtui.model.cluster.nodes import join_nodes
+from etcdtui.model.cluster.probes.container_exits import describe_exit
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.obstacles.shared_run import SharedRun, find_shared_run
+from etcdtui.model.obstacles.shared_run import FailedRestorePod, SharedRun, find_shared_run
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 
 _VERB_BY_STATE = {RunState.STOPPED: "was stopped", RunState.FAILED: "failed"}
@@ -117,6 +119,8 @@ def make_run_step(run: SharedRun) -> NextStep:
     advice, key = _advise_on_lock(lock, view.read_only, view.hints), WriteKey.RESUME
     caution = "It has changed nothing." if run.has_changed_nothing and not run.caution else run.caution
     has_quorum = assess_cluster_health(view).quorum.has_majority
+    if run.failed_restore_pod and not lock.is_abandoned:
+        return _make_failed_pod_step(run, run.failed_restore_pod, resume)
     if lock.is_abandoned and lock.recovery_key is WriteKey.UNDO_RESTORE and has_quorum:
         # Only the hosts' files show whether an undo is still safe, so name the dialog that has both ways out.
         state, key = f"was abandoned{position}, and etcd has quorum", WriteKey.ABANDON
@@ -145,6 +149,45 @@ def make_run_step(run: SharedRun) -> NextStep:
         Advice(f"The {lock.noun} {state}.", caution, advice),
         command=view.hints.format_command(key),
         problem=FindingCode.LOCK_LEFT if lock.is_interrupted else FindingCode.LOCK_HELD,
+    )
+
+
+def _make_failed_pod_step(run: SharedRun, pod: FailedRestorePod, resume: str) -> NextStep:
+    """Neither waiting nor resuming alone helps, so the step is to remove the cause, or else to undo."""
+    lock, view, name = run.lock, run.view, pod.node.name
+    problem = FindingCode.LOCK_LEFT if lock.is_interrupted else FindingCode.LOCK_HELD
+    undo = view.hints.format_write_key(WriteKey.UNDO_RESTORE, view.read_only)
+    if lock.recovery_key is not None:
+        key, way_back = WriteKey.UNDO_RESTORE, cite_hint("Undo the restore", undo)
+    else:
+        key = WriteKey.RESUME
+        way_back = cite_hint("Have its owner stop and undo the restore, or take it over to do that", resume)
+    undo_step = NextStep(
+        NextStepKind.UNDO if key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME,
+        way_back,
+        command=view.hints.format_command(key),
+        problem=problem,
+    )
+    failure = f"The restore pod on {name} {describe_exit(pod.run)}"
+    if not pod.can_start_again:
+        return replace(undo_step, message=Advice(failure, "That pod cannot start a second time.", way_back))
+    host, command = pod.node.host.name if pod.node.host else name, f"sudo crictl logs {pod.run.id[:13]}"
+    message = Advice(
+        failure,
+        "Fix what its log names, and the kubelet starts it again:",
+        ShellCommand(command, host),
+        cite_hint("Then continue the restore", resume) if lock.is_interrupted else "",
+        "If it cannot be fixed, the restore has to be undone.",
+        way_back,
+    )
+    return NextStep(
+        NextStepKind.MANUAL,
+        message,
+        node=name,
+        command=command,
+        host=host,
+        problem=problem,
+        fallback=undo_step,
     )
 
 

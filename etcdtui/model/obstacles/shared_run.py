@@ -17,11 +17,21 @@ from etcdtui.model.cluster.lock import LONG_PAUSE_SECONDS, Lock, RunState
 from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.operators.open_items import find_restore_pods, list_hosts_without_pod
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
+from etcdtui.model.cluster.probes.container_exits import list_failed_runs
+from etcdtui.model.cluster.probes.probe import ContainerInfo
+from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.sources.unknown import Unknown, list_unknown
 from etcdtui.text import join_with_and
+
+
+@dataclass(frozen=True, slots=True)
+class FailedRestorePod:
+    node: ClusterNode
+    run: ContainerInfo
+    can_start_again: bool  # the pod that restores a backup refuses the data that it has written itself
 
 
 @dataclass(frozen=True, eq=False)
@@ -70,6 +80,17 @@ class SharedRun:
         """Return whether the run says that it has changed this member's node, and still holds it."""
         nodes = (node for node in self.held_nodes if node.member_id == member_id)
         return any(_share_a_host(_list_names(node), self.lock.progress.changed_nodes or ()) for node in nodes)
+
+    @cached_property
+    def failed_restore_pod(self) -> FailedRestorePod | None:
+        """The restore's pod, if it has exited and its etcd does not answer. Waiting does not cure that."""
+        for node in self.held_nodes if self.lock.is_restore else ():
+            kind = find_restore_pods(self.view).get(node.name)
+            probe = self.view.probes.get(node.row.member.id) if node.row and not node.row.is_running else None
+            if kind and probe and probe.own_host and (runs := list_failed_runs(probe.own_host)):
+                has_data = probe.own_host.data is not None and probe.own_host.data.present
+                return FailedRestorePod(node, runs[0], not (kind is RestorePod.BACKUP and has_data))
+        return None
 
     def holds_back_cure(self, name: str, problem: str) -> bool:
         """Return whether curing this problem of a node or its host could undo the run's changes."""

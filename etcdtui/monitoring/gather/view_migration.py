@@ -63,7 +63,7 @@ _LOGIN_ONLY = {
 }
 _NO_PROGRESS = {"step": "", "keep_off": [], "voters": 0, "nodes": [], "can_be_taken_over": False}
 
-# What leads to each format from the one before. 0.5.0 wrote format 1, 0.6.0 format 2, and 0.7.0 format 3.
+# What leads to each format from the one before. 0.5.0 wrote format 1, and each release up to 0.8.0 the next.
 CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
     2: (
         Removed(ClusterView, "planned_size"),
@@ -115,6 +115,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(HostEvidence, "pull_failure", None),
         Added(LoggedEvent, "occurrences", []),
     ),
+    5: (Added(HostInspection, "manifest_placed_at", None),),
 }
 FORMAT = max(CHANGES_BY_FORMAT)
 

@@ -79,7 +79,7 @@ def parse_member_probe(
     offset, error = host_clock.measure_clock_offset(
         sections.get("date", ()), all_sections.get("ended", ()), request_times
     )
-    containers = drop_stale_signatures(tuple(_parse_containers(lines[first_container:], date)), date)
+    containers = drop_stale_signatures(tuple(parse_containers(lines[first_container:], date)), date)
     return HostInspection(
         name=host,
         hostname=sanitize(get_first_line(sections, "hostname"), 100),
@@ -88,6 +88,7 @@ def parse_member_probe(
         time_source=parse_time_source(sections),
         has_manifest={"yes": True, "no": False}.get(get_first_line(sections, "manifest")),
         manifest_path=f"{layout.resolve(layout.manifests)}/{MANIFEST}",
+        manifest_placed_at=_parse_float(get_first_line(sections, "placed")),
         runtime_responded=get_first_line(sections, "runtime") == "0",
         containers=tuple(explain_exit(container, all_sections) for container in containers),
         runtime_error=sanitize(get_first_line(sections, "runtime-error"), 300),
@@ -279,7 +280,7 @@ def _parse_kubelet_state(properties: Mapping[str, str]) -> str:
     return state if properties.get("LoadState") == "loaded" else ""
 
 
-def _parse_containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerInfo]:
+def parse_containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerInfo]:
     """Yield the state and the log findings of each container. A ``container`` line starts the next one."""
     groups: list[list[str]] = []
     for line in lines:

@@ -99,6 +99,19 @@ class HostPods:
             for c in self.list_containers(pod)
         )
 
+    def list_latest_runs(self, pod: str) -> list[StaticContainer]:
+        """List the last two runs of the main container under the present manifest, newest first.
+
+        Until it has run, they are those of the latest init container.
+        """
+        since = self.manifest_times.get(pod, math.inf)
+        current = [c for c in self.list_containers(pod) if c.created_at >= since]
+        current.sort(key=lambda container: container.created_at, reverse=True)
+        if not current:
+            return []
+        name = pod if any(c.name == pod for c in current) else current[0].name
+        return [c for c in current if c.name == name][:2]
+
     def has_new_kubelet(self, pods: Iterable[str], max_age_seconds: float) -> bool:
         """Return whether the kubelet has only just started, and found these manifests when it did."""
         is_recent = self.kubelet == "active" and self.now - self.kubelet_started_at < max_age_seconds
@@ -108,6 +121,10 @@ class HostPods:
 def build_state_command(layout: Layout, pods: Iterable[str]) -> tuple[str, ...]:
     manifests = (f"{layout.resolve(layout.manifests)}/{pod}-pod.yaml" for pod in pods)
     return (*layout.sudo, "sh", "-c", load_script("pods/state"), "etcdtui-pod-state", *manifests)
+
+
+def build_container_command(layout: Layout, container_id: str, pod: str) -> tuple[str, ...]:
+    return (*layout.sudo, "sh", "-c", load_script("pods/container"), "etcdtui-container", container_id, pod)
 
 
 def build_registration_command(layout: Layout) -> tuple[str, ...]:

@@ -44,6 +44,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.member.leadership import EtcdctlProvider, LeadershipTransfer
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.take_down import observe_for_take_down
 from etcdtui.text import format_duration
@@ -215,7 +216,10 @@ def build(
             explanation="Its etcd, pod and node must be ready. Leave every other member alone until then.",
             action=ManualTask(_list_uncordon_commands(decision)),
             host=decision.host,
-            goal=Goal(tracker.check_is_back, REMINDER_INTERVAL),
+            goal=watch_pods(
+                Goal(tracker.check_is_back, REMINDER_INTERVAL),
+                WatchedPods(lambda node: node in (decision.node, decision.host)),
+            ),
             cancel_note=f"{name} may still be down. Do not take another member down until it is back.",
         ),
         Step(

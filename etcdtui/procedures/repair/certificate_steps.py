@@ -30,6 +30,7 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.operator.goals import check_etcd_settled
 from etcdtui.procedures.operator.wait import USUAL_ROLLOUT_SECONDS, OperatorWait
+from etcdtui.procedures.pod_watch import WatchedPods, is_any_node, watch_pods
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.replace.steps.operator_steps import (
@@ -221,7 +222,7 @@ def _make_rollout_step(decision: RepairDecision, previous_revision: int) -> Step
         title="Watch the rollout on every node",
         explanation="The operator puts the new certificates into a new revision, "
         "and restarts etcd with it on one node at a time.",
-        goal=OperatorWait(check_rolled_out, steady=True).as_goal(),
+        goal=watch_pods(OperatorWait(check_rolled_out, steady=True).as_goal(), WatchedPods(is_any_node)),
         estimate=USUAL_ROLLOUT_SECONDS,
         skippable=False,
     )

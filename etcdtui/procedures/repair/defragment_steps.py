@@ -44,6 +44,7 @@ from etcdtui.procedures.member.leadership import LeadershipTransfer
 from etcdtui.procedures.obstacle_checks import (
     observe_for,
 )
+from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.states import StepState
 from etcdtui.text import format_size, join_with_and, sanitize
 
@@ -217,7 +218,10 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
         # Pages freed by a compaction are reported late, so the database size does
         # not prove that nothing is left to do.
         already_done=None if out_of_space else _check_defragmented(target, out_of_space),
-        goal=Goal(_check_defragmented(target, out_of_space), REJOIN_TIMEOUT),
+        goal=watch_pods(
+            Goal(_check_defragmented(target, out_of_space), REJOIN_TIMEOUT),
+            WatchedPods(lambda node: node == target.name),
+        ),
         cancel_note=f"etcdctl is stopped, but {target.name} still finishes its defragmentation.",
         # The member may still be defragmenting, and starting on a second one would lose quorum.
         skippable=False,
@@ -381,5 +385,5 @@ def make_final_check_step(targets: Sequence[DefragmentTarget], left_out: Collect
         key="votes",
         title="Check the repaired members" if left_out else "Check that all members vote",
         explanation="The work is complete when every member is healthy and has caught up with the leader.",
-        goal=Goal(check_all_members_vote, REJOIN_TIMEOUT),
+        goal=watch_pods(Goal(check_all_members_vote, REJOIN_TIMEOUT)),
     )

@@ -10,6 +10,7 @@ from etcdtui.guidance.hints import cite_hint
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, RepairKind
 from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Goal, Step
+from etcdtui.procedures.pod_watch import watch_pods
 from etcdtui.procedures.repair import certificate_steps, clock_steps, disk_steps, member_checks, start_steps
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.repair.other_problems import UnlessOtherProblem
@@ -80,14 +81,16 @@ def _make_catch_up_step(decision: RepairDecision) -> Step:
         title=f"Wait for {decision.name} to catch up",
         explanation="The repair is complete when the member votes, has caught up, and has a ready pod.",
         host=decision.host,
-        goal=Goal(
-            UnlessOtherProblem(member_checks.check_member_caught_up(decision), decision),
-            CATCH_UP_TIMEOUT,
-            usual_seconds=90.0,
-            alternatives=cite_hint(
-                "If it does not come back, diagnose it again",
-                format_diagnosis_hint(decision.name, decision.name),
-            ),
+        goal=watch_pods(
+            Goal(
+                UnlessOtherProblem(member_checks.check_member_caught_up(decision), decision),
+                CATCH_UP_TIMEOUT,
+                usual_seconds=90.0,
+                alternatives=cite_hint(
+                    "If it does not come back, diagnose it again",
+                    format_diagnosis_hint(decision.name, decision.name),
+                ),
+            )
         ),
         estimate=60.0,
     )

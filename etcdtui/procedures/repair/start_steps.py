@@ -32,6 +32,7 @@ from etcdtui.procedures.engine.procedure import (
     pass_with_warnings,
 )
 from etcdtui.procedures.host_query import describe_unreadable_host
+from etcdtui.procedures.pod_watch import watch_pods
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.repair.other_problems import UnlessOtherProblem
@@ -297,10 +298,12 @@ def _make_command_steps(
         host=decision.host,
         gate=gate,
         already_done=member_checks.check_new_container_running(decision),
-        goal=Goal(
-            UnlessOtherProblem(member_checks.check_new_container_running(decision), decision),
-            CONTAINER_START_TIMEOUT,
-            usual_seconds=60.0,
+        goal=watch_pods(
+            Goal(
+                UnlessOtherProblem(member_checks.check_new_container_running(decision), decision),
+                CONTAINER_START_TIMEOUT,
+                usual_seconds=60.0,
+            )
         ),
         skippable=False,
         estimate=30.0,

@@ -37,6 +37,7 @@ from etcdtui.procedures.obstacle_checks import (
 )
 from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.pod_watch import WatchedPods, is_any_node, watch_pods
 from etcdtui.procedures.replace import checks, machine_checks
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host
@@ -56,7 +57,9 @@ def make_settle_step() -> Step:
         explanation="No host may go down while the operators restart their pods one by one.",
         phase=NEW_MEMBER_PHASE,
         action=LocalWork(checks.do_nothing),
-        goal=OperatorWait(check_control_plane_settled, steady=True).as_goal(),
+        goal=watch_pods(
+            OperatorWait(check_control_plane_settled, steady=True).as_goal(), WatchedPods(is_any_node)
+        ),
         changes=(),
         skippable=False,
     )
@@ -89,7 +92,10 @@ def make_await_removal_step(decision: ReplaceDecision) -> Step:
         "Do not remove the Machine's hook.",
         phase=RETIREMENT_PHASE,
         action=LocalWork(checks.do_nothing),
-        goal=OperatorWait(members=checks.check_member_removed(decision)).as_goal(),
+        goal=watch_pods(
+            OperatorWait(members=checks.check_member_removed(decision)).as_goal(),
+            WatchedPods(lambda node: node != decision.name),
+        ),
         changes=(),
         cancel_note="The operator continues.",
         skippable=False,

@@ -6,16 +6,10 @@
 . ./common.sh
 . ./say.sh
 . ../common/openssl.sh
+. ../common/container_logs.sh
 
 limit=$1 manifest=$2 resources=$3 etcd=$4 node=${5:-$(name | head -n 1)}
 secrets=$resources/kube-apiserver-certs/secrets
-# A wrapper logs after the API server has exited, and a panic is followed by its stack.
-# shellcheck disable=SC2016
-choose_line='
-  /^(Error: |F[0-9][0-9][0-9][0-9] |panic: |fatal error: )|"command failed"/ { fatal = $0 }
-  /^E[0-9][0-9][0-9][0-9] / { error = $0 }
-  /[^ ]/ { last = $0 }
-  END { print (fatal != "" ? fatal : error != "" ? error : last) }'
 
 # containers NAME COUNT: the newest containers of that name, as NAME:0, NAME:1 and so on.
 containers() {
@@ -30,7 +24,7 @@ containers() {
       grep -E '^ {2,8}"(attempt|createdAt|exitCode|state|reason|message)": ' | head -n 12 |
       say "inspect:$1:$number"
     if log=$(timeout -k 1 "$limit" crictl logs --tail 2000 "$id" 2>&1); then
-      printf '%s\n' "$log" | awk "$choose_line" | say "output:$1:$number"
+      printf '%s\n' "$log" | choose_error_line | say "output:$1:$number"
       echo "output:$1:$number-status 0"
     fi
     number=$((number + 1))

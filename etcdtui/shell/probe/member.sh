@@ -1,27 +1,14 @@
 # shellcheck shell=sh
 # Arguments: timeout, manifest, data directory, number of log lines, number of log lines to search, /var.
-# Of a panic only the message and the top of the first stack are kept.
-# A stop signal is kept however many lines follow it.
-# "logged" shows whether the log is complete: a truncated one would end with old lines. If etcd was
-# restarted repeatedly, the kubelet's journal shows when a failed probe stopped it, and when the kubelet started.
+# If etcd was restarted repeatedly, the kubelet's journal shows when a failed probe stopped it, and when the
+# kubelet started.
 
 . ./common.sh
 . ./chrony.sh
 . ../common/largest.sh
+. ../common/container_logs.sh
 
 limit=$1 manifest=$2 data=$3 lines=$4 tail=$5
-# shellcheck disable=SC2016
-keep_last='
-  /^(panic|fatal error): / { goroutines = frames = 0 }
-  /^goroutine / { goroutines++; next }
-  /^(created by |panic\(|[a-z][A-Za-z0-9_]*[.\/][^ ]*\()/ { if (goroutines > 1 || ++frames > 30) next }
-  { kept[++n] = substr($0, 1, 1500); delete kept[n - lines - 1] }
-  /signal[;,] shutting down/ { stop = kept[n]; stop_number = n }
-  END {
-    if (stop_number && stop_number < n - lines) print "log " stop
-    for (i = (n > lines ? n - lines : 1); i < n; i++) print "log " kept[i]
-    print kept[n]
-  }'
 # shellcheck disable=SC2016
 find_kills='
   / systemd\[1\]: Started / { print "kubelet-started " $1 }
@@ -37,6 +24,7 @@ printf 'etcdtui member\n'
 chrony "$limit"
 name | head -n 1 | told hostname
 if [ -f "$manifest" ]; then printf 'manifest yes\n'; else printf 'manifest no\n'; fi
+stat -c %Z "$manifest" 2>/dev/null | told placed
 { cut -d ' ' -f 1 /proc/loadavg && getconf _NPROCESSORS_ONLN; } 2>/dev/null | told load
 cut -d ' ' -f 1 /proc/uptime 2>/dev/null | told uptime
 folder=$(near "$data")
@@ -76,9 +64,7 @@ if have crictl; then
       sed 's/.*) //' "/proc/$pid/stat" | cut -c 1 | told process
       tr '\0' '\n' <"/proc/$pid/cmdline" | sed -n 's/^--initial-advertise-peer-urls=/url /p' | head -n 1
     fi
-    { timeout -k 1 "$limit" crictl logs --tail "$tail" "$id" 2>&1; printf '\nlogged %s\n' $?; } |
-      grep -av -e 'ignoring common name' -e '"rejected connection.*"error":"EOF"' -e "^$(printf '\t')" \
-        -e '^ *member={' -e '^ *$' | awk -v lines="$lines" "$keep_last"
+    print_etcd_log "$limit" "$id" "$tail" "$lines"
   done
   if [ -n "$is_restarted" ] && have journalctl; then
     timeout -k 1 "$limit" journalctl -q --no-pager -o short-unix -n 5000 -u kubelet.service 2>/dev/null |

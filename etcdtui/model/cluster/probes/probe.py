@@ -193,6 +193,8 @@ class HostInspection:
     runtime_error: str = ""  # what crictl printed when it failed
     uptime: float | None = None  # seconds since the host booted
     disk_contents: DiskContents | None = None  # None if not measured, as on a disk that has space
+    # When the manifest was written or moved there, by the host's clock. None if there is none, or if unknown.
+    manifest_placed_at: float | None = None
 
     @property
     def latest_container(self) -> ContainerInfo | None:

@@ -35,7 +35,7 @@ from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.steps import operator_steps
 from etcdtui.procedures.replace.steps.operator_steps import GUARD_ON_FIRST_KEY, NEW_MEMBER_PHASE
-from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
+from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members, watch_new_member
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration
 
@@ -97,7 +97,7 @@ def make_fallback_steps(decision: ReplaceDecision) -> Iterator[Step]:
         explanation="A new Node lifts the quorum guard by itself.",
         phase=NEW_MEMBER_PHASE,
         action=LocalWork(do_nothing),
-        goal=Goal(_check_outcome_known(decision), _WAIT_TIMEOUT),
+        goal=watch_new_member(decision, Goal(_check_outcome_known(decision), _WAIT_TIMEOUT)),
         changes=(),
         skippable=False,
     )

@@ -19,6 +19,7 @@ from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.host.static_pod_state import API_SERVER
 from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
@@ -36,6 +37,7 @@ from etcdtui.procedures.engine.procedure import (
     pass_with_warnings,
     plan_deletion_by_uid,
 )
+from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.replace.checks import (
     check_not_rejoined,
     do_nothing,
@@ -210,7 +212,9 @@ def make_static_pods_steps(decisions: Sequence[ReplaceDecision]) -> tuple[Step, 
         explanation="Their operators install the API server, controller manager and scheduler on a new host.",
         phase=FINAL_PHASE,
         action=LocalWork(do_nothing),
-        goal=Goal(_check_static_pods(kept_names), STATIC_PODS_TIMEOUT_SECONDS),
+        goal=watch_pods(
+            Goal(_check_static_pods(kept_names), STATIC_PODS_TIMEOUT_SECONDS), WatchedPods(pod=API_SERVER)
+        ),
         changes=(),
         cancel_note="The operators continue.",
         added_later=True,

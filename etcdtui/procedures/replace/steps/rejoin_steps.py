@@ -43,8 +43,8 @@ from etcdtui.procedures.obstacle_checks import (
     Intent,
 )
 from etcdtui.procedures.operator.goals import check_control_plane_settled
-from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, NEW_MEMBER_PHASE
@@ -77,6 +77,11 @@ def list_new_members(decision: ReplaceDecision, view: ClusterView) -> list[Membe
     return voters_first[len(decision.replaced_earlier) :]
 
 
+def watch_new_member(decision: ReplaceDecision, goal: Goal) -> Goal:
+    """Another failed member may go on exiting until it is replaced too, so that is only shown."""
+    return watch_pods(goal, WatchedPods(lambda node: node not in decision.other_node_names))
+
+
 def make_scale_up_step(decision: ReplaceDecision) -> Step:
     """Build the step that waits for the operator to add the member."""
     goal = Goal(
@@ -91,7 +96,7 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
         explanation="The etcd operator adds it and rolls out to every host. "
         "Do not change anything in the meantime.",
         action=LocalWork(checks.do_nothing),
-        goal=watch_joining_pods(lambda node: node not in decision.other_node_names, goal),
+        goal=watch_new_member(decision, goal),
         changes=(),
         cancel_note="The operator continues.",
     )
@@ -138,7 +143,7 @@ def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             f"--name in its static pod).{_describe_manifest_reuse(decision)}",
             action=ManualTask(),
             host=decision.host,
-            goal=Goal(_check_member_caught_up(decision), CATCH_UP_TIMEOUT),
+            goal=watch_new_member(decision, Goal(_check_member_caught_up(decision), CATCH_UP_TIMEOUT)),
             cancel_note=f"{decision.name} is a member but is not running. Start it or remove it soon.",
         ),
     ]
@@ -151,7 +156,7 @@ def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
                 action=LocalWork(_promote_learner(decision)),
                 effects=Effect.ADDS_MEMBER,
                 already_done=check_new_voter(decision),
-                goal=Goal(check_new_voter(decision), PROMOTION_TIMEOUT),
+                goal=watch_new_member(decision, Goal(check_new_voter(decision), PROMOTION_TIMEOUT)),
                 cancel_note="It stays a learner.",
                 changes=(StepChange(f"{decision.name} becomes a voting member"),),
                 skippable=False,
@@ -183,7 +188,7 @@ def make_health_steps(decision: ReplaceDecision, deleted_secrets: Collection[str
             f"failure tolerance {decision.final_failure_tolerance}.",
             phase=FINAL_PHASE,
             action=LocalWork(checks.do_nothing),
-            goal=health_goal,
+            goal=watch_pods(health_goal, WatchedPods(lambda node: not decision.ailing)),
             changes=(),
         ),
         Step(

@@ -7,11 +7,13 @@ from etcdtui.errors import AuthFailed, ClusterMismatch, ConfigError, Forbidden, 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.host.static_pod_state import API_SERVER
 from etcdtui.openshift.node_lists import MIN_NODES_TO_SELECT
 from etcdtui.openshift.permissions import make_permission
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Goal, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.outage import API_SEEN_AT_FACT
@@ -74,14 +76,17 @@ def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
         title="Wait for the API",
         explanation=explanation,
         host=host,
-        goal=Goal(
-            _check_api_is_up(decision),
-            API_START_TIMEOUT,
-            usual_seconds=300.0,
-            alternatives=Advice(
-                f"Keep waiting, or read the log of kube-apiserver on {host}:",
-                ShellCommand("sudo crictl logs ID"),
+        goal=watch_pods(
+            Goal(
+                _check_api_is_up(decision),
+                API_START_TIMEOUT,
+                usual_seconds=300.0,
+                alternatives=Advice(
+                    f"Keep waiting, or read the log of kube-apiserver on {host}:",
+                    ShellCommand("sudo crictl logs ID"),
+                ),
             ),
+            WatchedPods(pod=API_SERVER, hosts=(host,), ends_outage=True),
         ),
         estimate=30.0 if decision.etcd_only else 120.0,
         permissions=(make_permission("list", NODES_PATH),),

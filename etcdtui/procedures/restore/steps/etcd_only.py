@@ -31,8 +31,8 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.operator.goals import check_control_plane_settled
-from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
+from etcdtui.procedures.pod_watch import PodWatch, WatchedPods, watch_pods
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.api_address import make_check_address_step
@@ -100,9 +100,9 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             ),
             is_fallback=True,
         ),
-        goal=watch_joining_pods(
-            decision.is_joining,
+        goal=watch_pods(
             OperatorWait(installed_check, members=make_members_joined_check(decision)).as_goal(),
+            WatchedPods(decision.is_joining),
         ),
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=840.0,
@@ -116,7 +116,10 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         "with no operator progressing or degraded. This "
         "usually takes up to 15 min.",
         action=LocalWork(do_nothing, argv=("oc", "adm", "wait-for-stable-cluster")),
-        goal=OperatorWait(partial(_check_stable, decision), steady=True).as_goal(),
+        goal=watch_pods(
+            OperatorWait(partial(_check_stable, decision), steady=True).as_goal(),
+            WatchedPods(decision.is_joining),
+        ),
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=600.0,
         permissions=(make_permission("list", OPERATORS_PATH),),
@@ -142,9 +145,10 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
         return _check_revision_created(decision, context, resource)
 
     wait = OperatorWait(check_progress)
+    check = PodWatch(wait, WatchedPods())
     started = stalled_since = context.now()
     last_reason, requested = "", False
-    while not (result := wait(context)).allowed:
+    while not (result := check(context)).allowed:
         if result.reason != last_reason:
             last_reason = result.reason
             report.log(last_reason)

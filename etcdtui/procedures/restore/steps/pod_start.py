@@ -21,6 +21,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.script_output import advise_new_plan, advise_undo
@@ -116,19 +117,19 @@ def make_etcd_start_goal(decision: RestoreTargets, check_etcd: Check) -> Goal:
             raise
         return waiting if not result.allowed and _is_pod_unstarted(context, node) else result
 
-    return Goal(
+    goal = Goal(
         check,
         ETCD_START_TIMEOUT,
         usual_seconds=USUAL_START_SECONDS,
         alternatives=Advice(
-            f"Keep waiting, or read the logs on {node.host}:",
+            f"Keep waiting, or see what the kubelet is doing on {node.host}:",
             ShellCommand("sudo journalctl -u kubelet"),
             ShellCommand(f"sudo crictl ps -a {ETCD_POD_FILTER}"),
-            ShellCommand("sudo crictl logs ID"),
             advise_undo(decision),
         ),
         polls=PollScope.NOTHING,
     )
+    return watch_pods(goal, WatchedPods(hosts=(node.host,), ends_outage=True))
 
 
 def _is_pod_unstarted(context: StepContext, node: ControlPlaneNode) -> bool:

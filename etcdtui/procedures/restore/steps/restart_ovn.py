@@ -233,10 +233,13 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
     wanted_count = min(len(old_pods), len(nodes))
     send_writes(context, report, lambda _: (plan_deletion_by_uid(pod.path, pod.uid) for pod in old_pods))
     deadline = context.now() + POD_READY_TIMEOUT
+    shown_failures: set[str] = set()
     while True:
-        ready_pods = [
-            pod for pod in list_pods() if pod.uid not in old_uids and pod.ready and pod.node in nodes
-        ]
+        new_pods = [pod for pod in list_pods() if pod.uid not in old_uids and pod.node in nodes]
+        ready_pods = [pod for pod in new_pods if pod.ready]
+        for failure in sorted({pod.failure for pod in new_pods if pod.failure} - shown_failures):
+            shown_failures.add(failure)
+            report.log(failure)
         message = f"{len(ready_pods)} of {wanted_count} new {app} pods{nodes_text} are ready."
         if len(ready_pods) >= wanted_count:
             return CheckResult(True, message, {"restarted": True})
@@ -264,9 +267,13 @@ def _make_ovn_workers_step(decision: RestoreDecision) -> Step:
     )
 
 
-def _list_restarted_nodes(context: StepContext, decision: RestoreDecision, node: str = "") -> set[str]:
-    pods = _fetch_pods(context, ovn.NODE_APP, node)
-    return {pod.node for pod in pods if pod.ready and pod.created > decision.backup.taken}
+def _list_new_pods(context: StepContext, decision: RestoreDecision, node: str = "") -> list[ovn.OvnPod]:
+    return [pod for pod in _fetch_pods(context, ovn.NODE_APP, node) if pod.created > decision.backup.taken]
+
+
+def _refuse_for_workers(names: str, new_pods: Sequence[ovn.OvnPod]) -> CheckResult:
+    failure = next((pod.failure for pod in new_pods if pod.failure), "")
+    return CheckResult(False, Advice(failure, f"OVN-Kubernetes has not been restarted yet on {names}."))
 
 
 @deferred
@@ -280,23 +287,19 @@ def check_workers_restarted(
     """
     if awaited and fetch_by_name(context.get_api_client().get_list, NODES_PATH, awaited[-1:]):
         last = awaited[-1]
-        if last not in _list_restarted_nodes(context, decision, last):
+        new_pods = _list_new_pods(context, decision, last)
+        if not any(pod.ready and pod.node == last for pod in new_pods):
             others = f" and up to {len(awaited) - 1} more" if len(awaited) > 1 else ""
-            return CheckResult(
-                False, f"OVN-Kubernetes has not been restarted yet on {sanitize(last)}{others}."
-            )
+            return _refuse_for_workers(f"{sanitize(last)}{others}", new_pods)
     node_objects = context.get_api_client().get_list(NODES_PATH)
     control_plane_nodes = {node.name for node in parse_nodes(node_objects)}  # it skips worker nodes
     all_nodes = {str((item.get("metadata") or {}).get("name")) for item in node_objects}
     workers = all_nodes - control_plane_nodes
-    remaining_workers = sorted(workers - _list_restarted_nodes(context, decision))
+    new_pods = _list_new_pods(context, decision)
+    remaining_workers = sorted(workers - {pod.node for pod in new_pods if pod.ready})
     awaited[:] = remaining_workers if len(workers) >= MIN_NODES_TO_SELECT else ()
     if remaining_workers:
-        return CheckResult(
-            False,
-            "OVN-Kubernetes has not been restarted yet on "
-            f"{sanitize(join_with_and(remaining_workers), 300)}.",
-        )
+        return _refuse_for_workers(sanitize(join_with_and(remaining_workers), 300), new_pods)
     message = "Every other node has a new OVN-Kubernetes pod." if workers else "There are no other nodes."
     return CheckResult(True, message, {"restarted": True})
 

@@ -34,8 +34,8 @@ from etcdtui.procedures.engine.procedure import (
     Write,
     pass_with_warnings,
 )
-from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.replace.steps.operator_steps import make_disable_guard_step, make_enable_guard_step
 from etcdtui.procedures.restore.decision import RESTORED_OVERRIDES_PLACEHOLDER, RestoreTargets
 from etcdtui.text import join_with_and
@@ -124,7 +124,7 @@ def make_wait_for_members_step(decision: RestoreTargets) -> Step:
         key="members",
         title=title,
         explanation=explanation,
-        goal=watch_joining_pods(decision.is_joining, goal),
+        goal=watch_pods(goal, WatchedPods(decision.is_joining)),
         estimate=120.0 * (1 + len(decision.reachable_others)),
     )
 
@@ -179,6 +179,10 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
     displayed_patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION")
     check = _check_redeployed if operator_name == "etcd" else _check_redeployed_or_blocked
     goal = OperatorWait(partial(check, decision), path=path).as_goal()
+    # The other pods also exit when they lose their lease, so their exits are only shown.
+    watched = WatchedPods(pod=operators.POD_BY_OPERATOR[operator_name])
+    if operator_name == "etcd":
+        watched = WatchedPods(decision.is_joining)
     verb = "Start redeploying" if decision.powered_off_others else "Redeploy"  # it waits for those hosts
     return Step(
         key=f"redeploy {operator_name}",
@@ -190,7 +194,7 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
             Write("patch", path, displayed_patch).argv,
             list_write_permissions("patch", path),
         ),
-        goal=watch_joining_pods(decision.is_joining, goal) if operator_name == "etcd" else goal,
+        goal=watch_pods(goal, watched),
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=300.0 if operator_name == "etcd" else 240.0 * (1 + len(decision.reachable_others)),
         changes=(make_redeploy_change(operator_name),),

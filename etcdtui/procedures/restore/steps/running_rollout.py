@@ -25,6 +25,7 @@ from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unkno
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout
+from etcdtui.procedures.pod_watch import watch_pods
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.source import RestoreSource
 from etcdtui.procedures.restore.surveying.host_state import read_host_states
@@ -45,12 +46,14 @@ def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
         key=WAIT_STEP_KEY,
         title="Wait until no rollout is running",
         explanation="An installer of the etcd operator would start a stopped member again.",
-        goal=Goal(
-            _check_no_rollout(decision),
-            timeout=PROMPT_AFTER_SECONDS,
-            usual_seconds=USUAL_WAIT_SECONDS,
-            alternatives="Keep waiting. If the rollout is stuck, skip this; "
-            "etcdtui still checks for a running installer.",
+        goal=watch_pods(
+            Goal(
+                _check_no_rollout(decision),
+                timeout=PROMPT_AFTER_SECONDS,
+                usual_seconds=USUAL_WAIT_SECONDS,
+                alternatives="Keep waiting. If the rollout is stuck, skip this; "
+                "etcdtui still checks for a running installer.",
+            )
         ),
         added_later=True,
     )

@@ -25,13 +25,14 @@ from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.operators.open_items import describe_blocked_rollout
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift.containers import ETCD_POD_FILTER
-from etcdtui.openshift.host.static_pod_state import build_start_kubelet_command
+from etcdtui.openshift.host.static_pod_state import API_SERVER, build_start_kubelet_command
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Condition, Goal, LocalWork, Step, StepContext
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.pod_watch import PodWatch, WatchedPods, watch_pods
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
@@ -278,7 +279,7 @@ def make_wait_for_old_cluster_step(
     """
     had_quorum = restore.had_quorum or regained_quorum
     nodes = [node for node in restore.stopped_nodes if node.host not in hosts_without_data]
-    operator_wait = OperatorWait(_check_operator_idle, steady=True)
+    operator_wait = PodWatch(OperatorWait(_check_operator_idle, steady=True), WatchedPods(pod=API_SERVER))
 
     def report_success(context: StepContext, message: str, *first_tasks: str) -> CheckResult:
         if not script_ran:
@@ -346,14 +347,17 @@ def make_wait_for_old_cluster_step(
         key=OLD_CLUSTER_STEP_KEY,
         title=title,
         explanation=explanation,
-        goal=Goal(
-            check,
-            QUORUM_RETURN_TIMEOUT,
-            usual_seconds=360.0,
-            alternatives=Advice(
-                "Keep waiting, or find the etcd that does not start, on each host:",
-                ShellCommand(f"sudo crictl ps -a {ETCD_POD_FILTER}"),
-            ),
+        # A member that was damaged before the restore still exits, so that is only shown.
+        goal=watch_pods(
+            Goal(
+                check,
+                QUORUM_RETURN_TIMEOUT,
+                usual_seconds=360.0,
+                alternatives=Advice(
+                    "Keep waiting, or find the etcd that does not start, on each host:",
+                    ShellCommand(f"sudo crictl ps -a {ETCD_POD_FILTER}"),
+                ),
+            )
         ),
         estimate=360.0 if had_quorum else 60.0,
     )

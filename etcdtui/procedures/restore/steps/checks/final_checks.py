@@ -43,6 +43,7 @@ from etcdtui.procedures.operator.goals import (
     check_without,
 )
 from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.outage import describe_measured_outage
@@ -83,11 +84,14 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
             title="Verify cluster health",
             explanation="All members must have the same keys and ready pods, "
             "with no alarm or operator progressing.",
-            goal=Goal(
-                _make_cluster_health_check(decision),
-                CLUSTER_HEALTH_TIMEOUT,
-                usual_seconds=180.0,
-                alternatives="Keep waiting, or skip this with a reason.",
+            goal=watch_pods(
+                Goal(
+                    _make_cluster_health_check(decision),
+                    CLUSTER_HEALTH_TIMEOUT,
+                    usual_seconds=180.0,
+                    alternatives="Keep waiting, or skip this with a reason.",
+                ),
+                WatchedPods(decision.is_joining),
             ),
             estimate=60.0,
         ),

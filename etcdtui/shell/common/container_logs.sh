@@ -1,0 +1,32 @@
+# shellcheck shell=sh
+# print_etcd_log TIMEOUT ID SEARCHED_LINES PRINTED_LINES
+#   Of a panic only the message and the top of the first stack are kept. A stop signal is kept however many
+#   lines follow it. "logged" shows whether the log is complete: a truncated one would end with old lines.
+# choose_error_line
+#   Prints the line of a Kubernetes program's log that says why it exited. A wrapper logs after the API server
+#   has exited, and a panic is followed by its stack.
+
+# shellcheck disable=SC2016
+keep_last='
+  /^(panic|fatal error): / { goroutines = frames = 0 }
+  /^goroutine / { goroutines++; next }
+  /^(created by |panic\(|[a-z][A-Za-z0-9_]*[.\/][^ ]*\()/ { if (goroutines > 1 || ++frames > 30) next }
+  { kept[++n] = substr($0, 1, 1500); delete kept[n - lines - 1] }
+  /signal[;,] shutting down/ { stop = kept[n]; stop_number = n }
+  END {
+    if (stop_number && stop_number < n - lines) print "log " stop
+    for (i = (n > lines ? n - lines : 1); i < n; i++) print "log " kept[i]
+    print kept[n]
+  }'
+print_etcd_log() {
+  { timeout -k 1 "$1" crictl logs --tail "$3" "$2" 2>&1; printf '\nlogged %s\n' $?; } |
+    grep -av -e 'ignoring common name' -e '"rejected connection.*"error":"EOF"' -e "^$(printf '\t')" \
+      -e '^ *member={' -e '^ *$' | awk -v lines="$4" "$keep_last"
+}
+choose_error_line() {
+  awk '
+    /^(Error: |F[0-9][0-9][0-9][0-9] |panic: |fatal error: )|"command failed"/ { fatal = $0 }
+    /^E[0-9][0-9][0-9][0-9] / { error = $0 }
+    /[^ ]/ { last = $0 }
+    END { print (fatal != "" ? fatal : error != "" ? error : last) }'
+}
