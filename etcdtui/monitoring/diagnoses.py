@@ -108,7 +108,9 @@ def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
     return {
         row.member.id: row.is_current
         for row in assessment.health.members
-        if row.state not in (MemberState.LEARNER, MemberState.UNKNOWN)
+        if row.state is not MemberState.UNKNOWN
+        # A learner needs no probe, unless its node may be why it is not promoted.
+        and (row.state is not MemberState.LEARNER or row.member.name in unready_names)
         and (
             not row.is_healthy
             or row.member.name in unready_names

@@ -62,3 +62,12 @@ def test_every_past_is_drawn_and_read_back_from_its_text():
     assert [parse_case(str(case)) for case in cases] == cases
     assert {case.past.update for case in cases} == set(Update)
     assert {5, 60, 300, 900} <= {case.past.uptime for case in cases}
+
+
+def test_stopped_kubelet_of_a_learner_is_no_dead_end(trials):
+    case = (
+        "enter-outage,4.19,3,ssh,resume,10910098,login=none,backups=in-store,faults=lasting,learner,"
+        "chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0"
+    )
+    result = trials.run(parse_case(case))
+    assert not result.signature and not result.correct_refusal, format_failure(result)
