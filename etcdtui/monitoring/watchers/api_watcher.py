@@ -204,12 +204,16 @@ class ApiWatcher(Watcher):
     def _read_part(
         self, part: ApiPart, get_list: Callable[..., Any], get: Callable[..., Any], needs: ApiNeeds
     ) -> tuple[bool, EtcdTuiError | None]:
-        """Return whether the API has answered, which a remembered value does not show, and the error."""
+        """Return whether the API has given an answer that needed etcd, and the error.
+
+        A remembered value is none. Nor is a 404, which a server without etcd sends for a kind that it lacks.
+        """
         paths = []
 
         def send(request: Callable[..., Any], path: str, *query: Any) -> Any:
+            response = request(path, *query)
             paths.append(path)
-            return request(path, *query)
+            return response
 
         error = self._readings.read(part, partial(send, get_list), partial(send, get), needs)
         return bool(paths) and error is None, error

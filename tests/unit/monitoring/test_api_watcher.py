@@ -23,6 +23,7 @@ from etcdtui.monitoring.watchers.api_watcher import (
     ApiWatcher,
 )
 from etcdtui.openshift.api_objects import PODS_PATH, POOLS_PATH
+from etcdtui.openshift.machine_api import MACHINES_PATH
 from etcdtui.remote.kubernetes import api_client
 from tests.support.api_routes import make_login_router
 from tests.support.waiting import WAIT_TIMEOUT
@@ -296,3 +297,18 @@ def test_denied_kind_is_requested_by_a_full_poll_and_always_if_it_was_listed(wat
     watcher.request_poll()
     watcher.prepare_poll()
     assert readings.list_first_requests([ApiPart.MACHINES])
+
+
+def test_404_for_a_missing_kind_does_not_show_that_an_api_without_etcd_works(watcher, clock, monkeypatch):
+    def answer_without_etcd(api, path, *_, **__):
+        if path == MACHINES_PATH:
+            raise NotFound(path)
+        raise Unreachable("The API has not responded.")
+
+    assert poll_once(watcher) is None
+    monkeypatch.setattr(FakeApi, "get", answer_without_etcd)
+    monkeypatch.setattr(FakeApi, "get_list", answer_without_etcd)
+    for _ in range(2):
+        clock.now += 60
+        assert isinstance(poll_once(watcher), Unreachable)
+        assert watcher.state.view().api.problem is not None
