@@ -1,5 +1,7 @@
 """A rollout or a reboot explains why etcd was stopped, but never a crash that came after it."""
 
+from dataclasses import replace
+
 import pytest
 
 from etcdtui.guidance.next_step import NextStepKind
@@ -90,3 +92,28 @@ def test_new_manifest_explains_a_kill_of_the_old_run_unless_it_was_for_memory(si
     cluster.advance(5)
     end_run(host, 137, reason)
     assert find_problem(etcdtui, host).cause is cause
+
+
+def assess_between_pods(etcdtui, host):
+    """The kubelet has removed the old pod's containers, and the new pod is at its init containers."""
+    etcdtui.wait(2)
+    view = diagnose_members(etcdtui.monitor)
+    member_id, probe = host.data.member_id, view.probes[host.data.member_id]
+    probe = replace(probe, own_host=replace(probe.own_host, containers=()))
+    return assess_cluster(view.add_probe(member_id, probe))
+
+
+def test_new_manifest_explains_a_restart_beside_a_second_failure_until_it_is_overdue(simulate):
+    cluster, etcdtui = simulate(api=False, host_api=False)
+    host = install_manifest(cluster)
+    host.kubelet_waits_until = cluster.now + 3600
+    cluster.advance_until(lambda: "etcd" not in host.pods)
+    other = next(other for other in cluster.hosts.values() if other is not host)
+    end_run(other, 137)
+    wait_for_next_run(cluster, other)
+    assessment = assess_between_pods(etcdtui, host)
+    assert not assessment.health.quorum.has_majority
+    assert assessment.get_diagnosis(host.data.member_id).cause is Cause.ROLLOUT
+    assert {step.kind for step in assessment.next_steps} == {NextStepKind.WAIT}
+    cluster.advance(300)
+    assert assess_between_pods(etcdtui, host).get_diagnosis(host.data.member_id).cause is Cause.UNKNOWN

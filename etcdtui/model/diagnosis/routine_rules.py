@@ -65,16 +65,13 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
     age = evidence.probe.started_at + (evidence.clock_offset or 0.0) - exited.finished
     is_latest = exited is evidence.container
     manifest_age = math.inf if host.manifest_age is None else host.manifest_age
-    new_pod_seconds = (
-        2 * SHUTDOWN_SECONDS if evidence.health.quorum.has_majority else NEW_POD_WITHOUT_API_SECONDS
-    )
     # Only without data does the start script give up on a listed member.
     lacked_data = exited.startup is StartupPhase.FETCHING_MEMBERS and exited.exit_code == 1
     if lacked_data and host.is_manifest_edited is False and age < Cause.STARTING.info.wait_seconds:
         reason = EvidenceRow("Data", "back since its last start")
     elif is_latest and host.uptime is not None and host.uptime < min(age, BOOT_SECONDS):
         reason = EvidenceRow("Host", f"booted {format_duration(host.uptime)} ago")
-    elif is_latest and exited.was_killed and manifest_age < new_pod_seconds:
+    elif is_latest and exited.was_killed and manifest_age < _get_new_pod_seconds(evidence):
         if _has_failed_within(evidence, manifest_age):
             return None
         reason = EvidenceRow("Manifest", f"replaced {format_duration(manifest_age)} ago")
@@ -83,8 +80,33 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(Cause.STARTING, f"etcd on {evidence.name} is about to be started", (reason,))
 
 
+def _get_new_pod_seconds(evidence: Evidence) -> float:
+    """Return how long it may take from a new manifest until its etcd runs."""
+    return 2 * SHUTDOWN_SECONDS if evidence.health.quorum.has_majority else NEW_POD_WITHOUT_API_SECONDS
+
+
 def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKNOWN) -> Diagnosis | None:
-    """Return the rollout or reboot that explains the apparent cause, if all other members are voting."""
+    """Return the rollout or reboot that explains the apparent cause."""
+    if reported := _diagnose_reported_work(evidence, apparent_cause):
+        return reported
+    return _diagnose_new_manifest(evidence) if apparent_cause is Cause.UNKNOWN else None
+
+
+def _diagnose_new_manifest(evidence: Evidence) -> Diagnosis | None:
+    """A revision that was just installed is the host's own evidence, so it needs neither quorum nor API."""
+    own_host, age = evidence.probe.own_host, evidence.host_evidence.manifest_age
+    if own_host is None or age is None or not 0 <= age < _get_new_pod_seconds(evidence):
+        return None
+    is_installed = evidence.host_evidence.is_manifest_edited is False and not evidence.restore_pod
+    can_start = own_host.kubelet == "active" and own_host.runtime_responded and evidence.has_data
+    if not (is_installed and can_start) or evidence.is_responding or _has_failed_within(evidence, age):
+        return None
+    reasons = make_rows("Manifest", f"a revision was installed {format_duration(age)} ago")
+    return Diagnosis(Cause.ROLLOUT, f"etcd on {evidence.name} is restarting in a rollout", reasons)
+
+
+def _diagnose_reported_work(evidence: Evidence, apparent_cause: Cause) -> Diagnosis | None:
+    """Return the rollout or reboot that the API reports, if all other members are voting."""
     row, name, explained_by = evidence.row, evidence.name, apparent_cause.info.explained_by
     if not _is_only_member_away(evidence.health, row):
         return None
