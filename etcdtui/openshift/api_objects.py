@@ -60,6 +60,7 @@ def parse_etcd_operator(etcd: Any) -> EtcdOperatorFacts:
         conditions=conditions,
         member_report=parse_member_availability(conditions),
         quorum_guard_off=quorum_guard.is_disabled(etcd),
+        has_other_overrides=quorum_guard.has_other_overrides(quorum_guard.get_overrides(etcd)),
         latest_revision=latest,
         nodes_behind=behind,
         installing_node=installing,

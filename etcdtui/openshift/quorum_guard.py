@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from etcdtui.model.cluster.operators.guard_patch import build_guard_on_patch
 from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE
 from etcdtui.openshift.json_values import value_at
 
@@ -21,8 +22,11 @@ def build_disable_patch() -> dict[str, Any]:
 
 def build_enable_patch(current_overrides: Any) -> dict[str, Any]:
     """Return the merge patch that enables the quorum guard again. Other overrides are kept."""
-    has_other_overrides = isinstance(current_overrides, dict) and set(current_overrides) - {OVERRIDE_KEY}
-    return {"spec": {"unsupportedConfigOverrides": {OVERRIDE_KEY: None} if has_other_overrides else None}}
+    return build_guard_on_patch(keeps_others=has_other_overrides(current_overrides))
+
+
+def has_other_overrides(overrides: Any) -> bool:
+    return isinstance(overrides, dict) and bool(set(overrides) - {OVERRIDE_KEY})
 
 
 def get_overrides(etcd: Mapping[str, Any]) -> Any:

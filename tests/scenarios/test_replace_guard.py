@@ -1,5 +1,7 @@
 """A lost host is replaced with the quorum guard on, and an outage that cannot be avoided is announced."""
 
+import json
+import shlex
 from dataclasses import replace
 
 import pytest
@@ -14,7 +16,6 @@ from etcdtui.model.cluster.operators.open_items import list_open_items, warn_of_
 from etcdtui.model.cluster.operators.quorum_guard import (
     EXPECTED_REFUSAL_NOTE,
     GUARD_OFF_COMMAND,
-    GUARD_ON_COMMAND,
     GUARD_REPORT_SECONDS,
     find_blocked_node,
 )
@@ -47,6 +48,9 @@ from tests.support.procedures.replacements import (
 
 CI = pytest.mark.tier("ci")
 HOUR = 3600
+GUARD_ON_COMMAND = (
+    """oc patch etcd/cluster --type=merge -p '{"spec": {"unsupportedConfigOverrides": null}}'"""
+)
 
 
 def assess(etcdtui, seconds=10):
@@ -349,3 +353,13 @@ def test_two_voters_without_quorum_get_an_outage_in_a_repair_but_not_in_a_backup
     etcdtui.wait(60)
     assert "after quorum is back" in etcdtui.plan(RepairRequest(0xA2)).outage.when
     assert etcdtui.operations.resume(*etcdtui.operations.list_interrupted_runs()).outage is None
+
+
+@CI
+def test_advised_command_for_turning_the_guard_on_keeps_other_overrides(simulate):
+    cluster, etcdtui = simulate(planned(OFF, "secrets"), machines="none")
+    cluster.set_quorum_guard(off=True)
+    cluster.store.patch(ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": {"other": 1}}})
+    *_, patch = shlex.split(assess(etcdtui, 1).next_steps[0].command)
+    cluster.store.patch(ETCDS, "cluster", json.loads(patch))
+    assert cluster.store.find(ETCDS, "cluster")["spec"]["unsupportedConfigOverrides"] == {"other": 1}

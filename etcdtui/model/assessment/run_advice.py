@@ -67,7 +67,7 @@ class RunAdvice:
 
     @cached_property
     def _guard_step(self) -> NextStep:
-        return replace(advise_enabling_by_hand(), problem=FindingCode.QUORUM_GUARD_OFF)
+        return replace(advise_enabling_by_hand(self.run.view), problem=FindingCode.QUORUM_GUARD_OFF)
 
     def adapt_problem(self, problem: NodeProblem) -> NodeProblem:
         """The run may be waiting for a new member that its host keeps from starting, so that advice stays."""

@@ -64,6 +64,7 @@ class EtcdOperatorFacts(OperatorReport):
     installing_node: str = ""  # the node that the operator is updating
     replicas: int = 0  # control plane nodes at installation; 0 if the resource does not say
     failed_installer: FailedInstaller | None = None
+    has_other_overrides: bool | Unknown = False  # unsupported ones, besides that of the quorum guard
 
     def find_condition(self, kind: str) -> OperatorCondition | None:
         return next((condition for condition in self.conditions if condition.type == kind), None)

@@ -14,7 +14,7 @@ from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
 from etcdtui.model.cluster.platform import OperatorFacts
-from etcdtui.model.cluster.platform_facts import PlatformFacts
+from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
 from etcdtui.model.cluster.probes.probe import HostInspection
@@ -115,7 +115,10 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(HostEvidence, "pull_failure", None),
         Added(LoggedEvent, "occurrences", []),
     ),
-    5: (Added(HostInspection, "manifest_placed_at", None),),
+    5: (
+        Added(HostInspection, "manifest_placed_at", None),
+        Added(EtcdOperatorFacts, "has_other_overrides"),
+    ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)
 

@@ -15,6 +15,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.operators.degraded_conditions import GUARD_REFUSAL, get_meaning, list_degraded
+from etcdtui.model.cluster.operators.guard_patch import build_guard_on_patch
 from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, NodeFacts, OperatorCondition, OperatorReport
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.view import ClusterView
@@ -24,10 +25,6 @@ from etcdtui.model.sources.unknown import Unknown, get_seen
 GUARD_REPORT_SECONDS = 180.0
 _GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {QUORUM_GUARD_OVERRIDE: True}}})
 GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
-# This is the documented command. It removes all overrides, because even an empty set blocks updates.
-GUARD_ON_COMMAND = (
-    """oc patch etcd/cluster --type=merge -p '{"spec": {"unsupportedConfigOverrides": null}}'"""
-)
 EXPECTED_REFUSAL_NOTE = "The etcd operator is Degraded as expected: the quorum guard holds back its restarts."
 
 
@@ -95,7 +92,9 @@ def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> Ne
     return NextStep(NextStepKind.GUARD, instruction, command=view.hints.format_command(WriteKey.QUORUM_GUARD))
 
 
-def advise_enabling_by_hand() -> NextStep:
+def advise_enabling_by_hand(view: ClusterView) -> NextStep:
     """Return the step for a cluster whose lock an open replacement holds."""
     message = "Turn the quorum guard on, or the operator restarts the last voters"
-    return make_manual_step(message, GUARD_ON_COMMAND, changes_nothing=True)
+    keeps_others = view.platform.seen_etcd_operator.has_other_overrides is not False
+    patch = json.dumps(build_guard_on_patch(keeps_others=keeps_others))
+    return make_manual_step(message, f"oc patch etcd/cluster --type=merge -p '{patch}'", changes_nothing=True)

@@ -127,7 +127,7 @@ def _check_csr_pending_or_node_ready(context: StepContext, decision: ReplaceDeci
 
 def _describe_guard(view: ClusterView) -> str:
     if is_guard_needed_now(view):
-        return advise_enabling_by_hand().message
+        return advise_enabling_by_hand(view).message
     if is_guard_blocking(view.platform.seen_etcd_operator, assess_cluster(view).health):
         return Advice(EXPECTED_REFUSAL_NOTE, "Start no update of the nodes meanwhile.")
     return ""
