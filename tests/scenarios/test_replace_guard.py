@@ -20,9 +20,11 @@ from etcdtui.model.cluster.operators.quorum_guard import (
     find_blocked_node,
 )
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.operators import build_redeployment_patch
 from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
@@ -363,3 +365,29 @@ def test_advised_command_for_turning_the_guard_on_keeps_other_overrides(simulate
     *_, patch = shlex.split(assess(etcdtui, 1).next_steps[0].command)
     cluster.store.patch(ETCDS, "cluster", json.loads(patch))
     assert cluster.store.find(ETCDS, "cluster")["spec"]["unsupportedConfigOverrides"] == {"other": 1}
+
+
+def test_host_that_was_not_asked_lately_is_not_taken_to_be_down(simulate):
+    etcdtui = simulate(planned(OFF))[1]
+    (condition,) = (
+        condition
+        for condition in etcdtui.prepared.list_conditions(etcdtui.prepared.get_step("machine old"))
+        if condition.name == "node is down"
+    )
+    view = etcdtui.wait(30)
+    assert condition.check(etcdtui.monitor).allowed
+    hosts = tuple(replace(host, link=Reading()) if host.name == NODE_3 else host for host in view.hosts)
+    etcdtui.monitor.view = lambda: replace(view, hosts=hosts)
+    assert get_check_state(condition.check(etcdtui.monitor)) is CheckState.UNKNOWN
+
+
+@CI
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_question_before_deleting_a_machine_says_if_its_host_cannot_be_asked(simulate, is_restarted):
+    """A new process finds neither a member nor a Node that names the host."""
+    cluster, etcdtui = simulate(planned(OFF, "old node" if is_restarted else ""))
+    proceed = etcdtui.resume if is_restarted else etcdtui.run
+    proceed(etcdtui.prepared, make_user().leave_at("machine old", StepState.DONE))
+    question = next(question for question in etcdtui.user.questions if question.step == "machine old")
+    assert ("Not checked" in dict(question.gate.facts)) is is_restarted
+    assert "prod-master-2" in list_written(cluster, "delete")

@@ -38,7 +38,7 @@ from etcdtui.procedures.obstacle_checks import (
     check_api_read,
     make_renewable_risk_condition,
 )
-from etcdtui.procedures.replace import checks, exchange, machine_checks
+from etcdtui.procedures.replace import checks, exchange, lost_host, machine_checks
 from etcdtui.procedures.replace.decision import (
     MachineReplacement,
     ReplaceDecision,
@@ -140,7 +140,7 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
         yield Condition("quorum guard is on", check_guard_still_on, releasing)
         if first.was_host_silent and not (first.platform.bare_metal or first.keeps_node_for_successor):
             deletion = steps.select(Effect.DELETES_MACHINE)
-            yield Condition("node is down", node_steps.check_host_still_down(first), deletion)
+            yield Condition("node is down", lost_host.check_host_still_down(first), deletion)
     if first.keeps_node_for_successor:
         releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
     is_accepted = any(risk.key == Refusal.OUTAGE for risk in replacement.accept)

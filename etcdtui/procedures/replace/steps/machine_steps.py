@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
+from functools import partial
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import oc_command
@@ -22,7 +23,7 @@ from etcdtui.procedures.engine.procedure import (
     Write,
     plan_deletion_by_uid,
 )
-from etcdtui.procedures.replace import machine_checks
+from etcdtui.procedures.replace import lost_host, machine_checks
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.steps.operator_steps import (
@@ -56,6 +57,7 @@ def make_delete_machine_step(decision: ReplaceDecision) -> Step:
         facts=(("Member", decision.name), ("Then", what_follows)),
         action="Delete",
     )
+    relies_on_silence = decision.was_host_silent and decision.platform.keeps_guard
     return Step(
         key="machine old",
         title=f"Delete the machine {name}",
@@ -63,6 +65,7 @@ def make_delete_machine_step(decision: ReplaceDecision) -> Step:
         action=make_single_write(plan_deletion_by_uid(build_machine_path(name), uid), check_deleted),
         effects=Effect.DELETES_MACHINE,
         gate=gate,
+        make_gate=partial(lost_host.name_unchecked_host, gate, decision) if relies_on_silence else None,
         already_done=check_deleted,
         cancel_note="A deletion that has started continues.",
         changes=(StepChange(f"the machine {name} is deleted, with its host and disk", "cannot be undone"),),

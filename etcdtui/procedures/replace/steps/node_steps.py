@@ -15,7 +15,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.operators.open_items import advise_on_unready_node
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts
-from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.api_objects import NODES_PATH
@@ -167,21 +167,6 @@ def check_node_still_down(context: StepContext, decision: ReplaceDecision) -> Ch
             f"The node {decision.name} is Ready again, so its member may return. {advise_new_plan()}",
         )
     return CheckResult(True, f"The node {decision.name} is not Ready.")
-
-
-@precheck(Refusal.STATE_CHANGED)
-def check_host_still_down(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    """A Node that it registers would lift the quorum guard, and then go with its Machine."""
-    view = context.view()
-    host = view.find_host(decision.host)
-    is_up = host is not None and host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
-    if is_up:
-        return CheckResult(
-            False,
-            f"{decision.name} answers again, and deleting its Machine now could restart the last voters. "
-            f"{advise_new_plan()}",
-        )
-    return CheckResult(True, f"{decision.name} does not answer.")
 
 
 def describe_unready_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str:
