@@ -391,3 +391,20 @@ def test_question_before_deleting_a_machine_says_if_its_host_cannot_be_asked(sim
     question = next(question for question in etcdtui.user.questions if question.step == "machine old")
     assert ("Not checked" in dict(question.gate.facts)) is is_restarted
     assert "prod-master-2" in list_written(cluster, "delete")
+
+
+@CI
+def test_run_and_status_agree_on_whether_the_guard_blocks_the_successor(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.operators.guard_blocks_new_nodes = True
+    etcdtui.run(etcdtui.prepared, make_user().answers("guard off", UserChoice.STOP))
+    ready = {"type": "Ready", "status": "True", "lastTransitionTime": format_timestamp(cluster.now)}
+    cluster.store.patch(NODES, "masternode4", {"status": {"conditions": [ready]}})
+    assert find_blocked_node(etcdtui.wait(1)) is None
+    blocked = []
+    user = make_user().at(
+        "guard off", StepState.WAITING, lambda: blocked.append(find_blocked_node(etcdtui.monitor.view()))
+    )
+    etcdtui.resume(etcdtui.prepared, user)
+    assert [node and node.name for node in blocked] == ["masternode4"]
+    assert_complete(cluster)

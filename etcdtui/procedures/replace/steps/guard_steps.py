@@ -11,8 +11,13 @@ from dataclasses import replace
 from typing import Final
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.operators.quorum_guard import GUARD_REPORT_SECONDS, is_guard_blocking
+from etcdtui.model.cluster.operators.quorum_guard import (
+    GUARD_REPORT_SECONDS,
+    is_blocked_by_guard,
+    is_guard_blocking,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, list_unknown
 from etcdtui.openshift import quorum_guard
@@ -22,6 +27,7 @@ from etcdtui.procedures.engine.conditions import CheckState, get_check_state, re
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
+    TEMPORARY_REFUSAL_FACT,
     ApiWrites,
     Gate,
     Goal,
@@ -147,9 +153,12 @@ def _check_node_accepted(context: StepContext, decision: ReplaceDecision) -> Che
         return refuse_as_unknown(describe_api_wait(nodes))
     if unknown := list_unknown(view.platform.etcd_operator):
         return refuse_as_unknown(describe_api_wait(unknown[0]))
-    is_ready = any(node.ready and node.name not in decision.other_node_names for node in nodes)
-    if is_ready and _is_refusing(view):
-        return CheckResult(False, "The quorum guard still refuses. The operator's report can lag by 2 min.")
+    new_nodes = [node for node in nodes if node.ready and node.name not in decision.other_node_names]
+    still_refuses = "The quorum guard still refuses. The operator's report can lag by 2 min."
+    if any(is_blocked_by_guard(view, node) for node in new_nodes):
+        return CheckResult(False, still_refuses)
+    if new_nodes and _is_refusing(view):  # it clears or counts within GUARD_REPORT_SECONDS
+        return CheckResult(False, still_refuses, {TEMPORARY_REFUSAL_FACT: True}, Refusal.STALE_DATA)
     return CheckResult(True, "The quorum guard blocks no new node.")
 
 
