@@ -270,7 +270,7 @@ def _make_exchange_conditions(decision: ReplaceDecision, steps: StepSelector) ->
         yield Condition(name, _check_while_listed(decision, check), removal, may_recover=True)
     yield Condition(
         "quorum guard is on",
-        exchange.check_guard_on,
+        check_guard_still_on,
         steps.select(providing | Effect.POWERS_OFF_HOST | _HOST_SWAP),
     )
     yield Condition(

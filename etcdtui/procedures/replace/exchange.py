@@ -13,8 +13,7 @@ from etcdtui.model.cluster.failure_evidence import collect_view_evidence
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, list_unknown
-from etcdtui.openshift import machine_api, quorum_guard
-from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.openshift import machine_api
 from etcdtui.openshift.machine_api import Machine, MachinePhase
 from etcdtui.openshift.node_lists import fetch_nodes
 from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
@@ -208,11 +207,3 @@ def refuse_unless_hook_holds(machine: Machine, member: Member) -> NotAllowed | N
         return None
     message = f"Deleting {machine.name} would stop its member at once. {reason}"
     return NotAllowed(message, hint, code=Refusal.QUORUM_AT_RISK)
-
-
-def check_guard_on(context: StepContext) -> CheckResult:
-    etcd = context.get_api_client().get(ETCD_PATH)
-    if not quorum_guard.is_disabled(etcd):
-        return CheckResult(True, "The quorum guard is on.")
-    message = f"Somebody has turned the quorum guard off. Find out why. {advise_new_plan()}"
-    return CheckResult(False, message, code=Refusal.STATE_CHANGED)

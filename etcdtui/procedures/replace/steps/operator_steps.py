@@ -127,8 +127,8 @@ def check_guard_still_on(context: StepContext) -> CheckResult:
     return CheckResult(
         False,
         Advice(
-            "Somebody has turned the quorum guard off, so the operator would restart the last voters. "
-            "Turn it on, then try again:",
+            "Somebody has turned the quorum guard off, so the operator could restart a voter that quorum "
+            "needs. Find out why. Turn it on, then try again:",
             ShellCommand(shlex.join(oc_command.build_oc_command("patch", ETCD_PATH, patch))),
         ),
         code=Refusal.STATE_CHANGED,
