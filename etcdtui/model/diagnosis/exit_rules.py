@@ -37,9 +37,8 @@ _MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a databas
 _MAX_BACKOFF_SECONDS = 330.0  # The kubelet waits up to 5 minutes before a restart.
 _MIN_PROBE_KILLS = 2
 _MIN_PROBE_RECOVERY_SECONDS = 300.0  # A failing probe takes minutes to stop etcd.
-_SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may be part of a loop.
+_SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may have failed to start, after a wait for its peers.
 _MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
-_MIN_WORKING_SECONDS = 30.0  # A run that lasted this long got past any fault of its start.
 _RECENT_CRASH_SECONDS = 900.0
 _MAX_RECURRENCE_SECONDS = 43200.0  # A rarer crash is unlikely to meet a reboot.
 _SAME_INCIDENT_SECONDS = 3600.0  # between crashes of two members
@@ -255,10 +254,10 @@ def diagnose_slow_loop(evidence: Evidence) -> Diagnosis | None:
     if restart is None or not evidence.row.is_voting or restart.is_routine or restart.previous.failed_probe:
         return None
     run = restart.previous_run
-    margin = min(run, _SHORT_RUN_SECONDS) if restart.was_asked_to_stop else run
+    margin = _SHORT_RUN_SECONDS if restart.was_asked_to_stop else run
     if (
         restart.container.attempt < MIN_LOOP_RESTARTS
-        or not _MIN_WORKING_SECONDS <= run <= MAX_LOOP_RUN_SECONDS
+        or not _SHORT_RUN_SECONDS < run <= MAX_LOOP_RUN_SECONDS
         or restart.uptime > min(run + margin, MAX_LOOP_RUN_SECONDS)
         or _has_booted_since(evidence, restart.ended_at - 2 * run)  # the count includes reboots
     ):
@@ -294,7 +293,7 @@ def _find_last_restart(evidence: Evidence) -> _Restart | None:
         return None
     previous_run = previous.finished - previous.started
     # A successful start shows nothing about a fault that takes time to end etcd, such as a lack of memory.
-    may_recur = previous.exit_code not in CLEAN_EXIT_CODES and previous_run >= _MIN_WORKING_SECONDS
+    may_recur = previous.exit_code not in CLEAN_EXIT_CODES and previous_run > _SHORT_RUN_SECONDS
     is_routine = (
         previous.startup is not StartupPhase.FINISHED
         or (previous.is_cause_resolved and not may_recur)
