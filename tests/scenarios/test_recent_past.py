@@ -8,6 +8,7 @@ from etcdtui.cli.backup.prometheus_metrics import format_backup_metrics
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.node_maintenance import check_take_down
+from etcdtui.model.advice.restore_advice import RestoreNeed, advise_restore
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
 from etcdtui.model.findings.codes import FindingCode
@@ -126,3 +127,28 @@ def test_expired_token_is_not_taken_for_a_missing_permission(simulate):
     with pytest.raises(NotAllowed) as refusal:
         etcdtui.plan(ReplaceRequest(0xA3))
     assert refusal.value.code is Refusal.NO_API and "oc login" in str(refusal.value)
+
+
+def test_waiting_learner_is_no_vote_for_status_or_the_restore(simulate):
+    cluster, etcdtui = simulate(release="4.19")
+    cluster.etcd.quorum.update_member(0xA3, learner=True)
+    inject(cluster, "wal", NODE_2)
+    for host in cluster.hosts.values():
+        host.power_off()
+        host.power_on()
+    cluster.advance(600)
+    status = " ".join(ask(etcdtui, "status").text.split())
+    assert "unknown which members vote" in status and "whether a restore is needed" in status
+    assert "YES" in ask(etcdtui, "restore --dry-run").text
+
+
+def test_member_that_was_promoted_since_the_last_member_list_is_a_vote(simulate):
+    cluster, etcdtui = simulate(release="4.19")
+    earlier = etcdtui.wait(30).members
+    inject(cluster, "wal", NODE_2, settle_seconds=0)
+    inject(cluster, "stopped", NODE_1, NODE_3)
+    etcdtui.wait(60)
+    survey = etcdtui.operations.survey_for_restore()
+    members = tuple(replace(member, learner=member.id == 0xA3) for member in earlier.value.members)
+    view = replace(survey.view, members=replace(earlier, value=replace(earlier.value, members=members)))
+    assert advise_restore(view, survey.survivors, ()).need is RestoreNeed.NO

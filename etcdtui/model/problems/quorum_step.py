@@ -56,12 +56,12 @@ def _choose_cure(view: ClusterView, health: ClusterHealth, problems: Sequence[No
         check = view.hints.format_instruction(
             WriteKey.RESTORE, "check whether a restore is needed", view.read_only
         )
-        message = Advice(
+        doubt = Advice(
             f"etcd is running on {names}, but it is unknown which members vote.",
             "Check port 2380 between them, both ways. If it is open,",
             lower_first(check),
         )
-        return make_manual_step(message, fallback=restore)
+        return make_manual_step(doubt, fallback=restore)
     if not ready:
         return make_manual_step("Enough members are running. Check port 2380 between them, both ways.")
     if outlook.prospect is Prospect.HOST_DOWN:  # waiting for another member cannot bring quorum back
