@@ -284,3 +284,9 @@ def _fill_placeholders(text: str, values: Mapping[str, str]) -> str:
 
 def _write_file(path: Path, text: str, mode: int = 0o644) -> None:
     write_private_file(path, text.encode(), mode)
+
+
+def mark_founded(node: LabNode) -> None:
+    marker = node.local_path(paths.FOUNDED_MARKER)
+    marker.parent.mkdir(parents=True, exist_ok=True)
+    marker.touch()

@@ -44,6 +44,7 @@ KUBELET_STOPPED_MARKER = f"{MARKERS_DIR}/kubelet-stopped"
 HTTP_PORT_MARKER = f"{MARKERS_DIR}/http-port"
 HTTP_FIREWALL_MARKER = f"{MARKERS_DIR}/http-firewall"
 HTTP_BYPASS_MARKER = f"{MARKERS_DIR}/http-bypass"  # the host itself is not behind that firewall
+FOUNDED_MARKER = "/var/log/etcd/founded"  # from then on, a first pod without data founds no cluster
 QUOTA_MARKER = f"{MARKERS_DIR}/quota"  # holds the database quota in bytes, if it is not the default
 CERTIFICATE_KINDS = ("peer", "serving", "serving-metrics")
 

@@ -131,6 +131,8 @@ class LabSupervisor:
             namespace = self.layout.release.signer_namespace
             sample_entries.append(sample_keys.make_signer_entry(self.authority.pair, namespace))
         self._wait_for_members()
+        for node in self.layout.nodes:
+            host_files.mark_founded(node)
         self.operator.write_initial_status()
         if key_count:
             self.report_progress(f"writing {key_count} sample keys")

@@ -47,6 +47,11 @@ class Layout:
         return f"{self.resolve(self.data)}{separator}{name}"
 
     @property
+    def former_members_file(self) -> str:
+        """Where a restore notes the IDs of the members that it has superseded, one in hex on each line."""
+        return f"{self.resolve(self.data)}/member/etcdtui-former-members"
+
+    @property
     def other_backup_directory(self) -> str:
         """``other_backups`` on this host, or "" if the search of ``backups`` covers it."""
         other = self.other_backups

@@ -9,6 +9,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import ClusterAccess, StepContext
+from etcdtui.remote.runner import Runner
 from etcdtui.shell import load_script
 from etcdtui.text import sanitize
 
@@ -19,11 +20,15 @@ _HOSTNAME_COMMAND = ("sh", "-c", load_script("probe/hostname"), "etcdtui-hostnam
 def query_host_state(
     cluster: ClusterAccess, host: str, argv: Sequence[str], *, timeout: float
 ) -> tuple[str, ...] | None:
+    return run_state_script(cluster.runner(host), argv, timeout=timeout)
+
+
+def run_state_script(runner: Runner, argv: Sequence[str], *, timeout: float) -> tuple[str, ...] | None:
     """Run a script and return its output lines between those of common/begin.sh and common/end.sh.
 
     Return None if the output is incomplete. Raises Unreachable and its subclasses.
     """
-    result = cluster.runner(host).run(tuple(argv), timeout=timeout)
+    result = runner.run(tuple(argv), timeout=timeout)
     lines = result.stdout_text().splitlines()
     match lines:
         case ["state", *body, "end"] if result.ok:

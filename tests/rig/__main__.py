@@ -6,6 +6,7 @@ import sys
 import threading
 import time
 
+from etcdtui.lab.host_files import mark_founded
 from etcdtui.lab.hosts.certificates import CertificateAuthority, generate_ssh_key, write_private_file
 from tests.live.labs import acquire_lab_slot
 from tests.rig import etcd_operator, nodes, openshift
@@ -60,6 +61,8 @@ def start_rig():
     openshift.install_objects(kubectl)
     wait_for("etcd's pods", openshift.are_pods_ready)
     etcd_operator.start_operator(authority)
+    for node in NODES:
+        mark_founded(node)
 
 
 def wait_for(description, is_ready):

@@ -4,7 +4,7 @@ import time
 from contextlib import contextmanager
 
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.events import Notice, StepChanged
 from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
@@ -18,6 +18,8 @@ class PrintedRun(AutoAnsweredRun):
     def _emit(self, event):
         if isinstance(event, StepChanged):
             print(time.strftime("%X"), event.step, event.state.value, event.message, flush=True)
+        elif isinstance(event, Notice):
+            print(time.strftime("%X"), "notice", event.message, flush=True)
         super()._emit(event)
 
     @property

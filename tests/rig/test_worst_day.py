@@ -4,10 +4,8 @@ import json
 import shutil
 
 import pytest
-import yaml
 
 from etcdtui.config import clusters
-from etcdtui.lab import paths
 from etcdtui.procedures.restore.plan import RestoreRequest
 from tests.live.seaweedfs import needs_seaweedfs, run_seaweedfs
 from tests.rig import nodes
@@ -68,9 +66,6 @@ def lose_all_data():
     for node in NODES:
         shutil.rmtree(node.local_path("/var/lib/etcd/member"))
         node.local_path("/var/lib/etcd/revision.json").unlink(missing_ok=True)
-        # The rig's first pod founds a cluster if it finds no data, which OpenShift's never does.
-        manifest = yaml.safe_load(node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").read_text())
-        nodes.write_etcd_pod(node, int(manifest["metadata"]["labels"]["revision"]), founding=False)
     boot_nodes()
 
 

@@ -108,6 +108,7 @@ class MemberData:
     is_garbled: bool = False  # not even the position can be read from its database
     is_diverged: bool = False  # its keys differ from those of the other members
     modified: float = 0.0
+    created: float = 0.0  # 0 if that was long ago
     logged: EtcdState | None = None  # what its WAL has, if it acknowledged writes without applying them
     missing_revisions: int = 0  # the unlogged revisions, if it got its data by replaying the log
 

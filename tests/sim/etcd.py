@@ -244,6 +244,7 @@ class Etcd:
     def _discover_cluster(self, host):
         """Follow the rules of OpenShift's discover-etcd-initial-cluster."""
         quorum, etcd = None if host.is_partitioned else self.quorum, host.etcd
+        etcd.has_found_data = etcd.has_found_data or host.data is not None  # it looks only once
         if quorum is None:
             etcd.awaits_member = False
             if host.data:
@@ -266,11 +267,13 @@ class Etcd:
             host.files.move(DATA, archive)
             line = f'member "{host.peer_url}" is unstarted but previous members dataDir exists'
             host.end_etcd(1, f'{line}: archiving to "{archive}"')
+        elif etcd.has_found_data:
+            host.end_etcd(1, f"rename {DATA} {DATA}-removed-archive: no such file or directory")
         elif line := self._explain_crash(host, None):
             host.end_etcd(2, line)
         else:
             quorum.update_member(member.id, name=host.name, client_urls=(host.client_url,))
-            etcd.data = host.files[DATA] = MemberData(member.id, quorum.state)
+            etcd.data = host.files[DATA] = MemberData(member.id, quorum.state, created=self._scheduler.now())
             etcd.data.missing_revisions = quorum.state.unlogged_revisions
             etcd.is_catching_up = self._is_catching_up(etcd)
 
@@ -279,6 +282,7 @@ class Etcd:
             host.end_etcd(2, line)
         else:
             host.etcd.data = host.data
+            host.data.modified = self._scheduler.now()
 
     def _restore_snapshot(self, host):
         if host.files.list_directory(LAYOUT.data):
@@ -305,7 +309,7 @@ class Etcd:
         state = _bump_revision(
             replace(state, index=1, term=1, has_raft_snapshot=True, unlogged_revisions=0), bump
         )
-        host.etcd.data = host.files[DATA] = MemberData(member.id, state)
+        host.etcd.data = host.files[DATA] = MemberData(member.id, state, created=self._scheduler.now())
 
     def _force_new_cluster(self, host):
         """Every start of this pod drops all other members. The IDs of the cluster and the member stay."""

@@ -40,6 +40,7 @@ class EtcdContainer:
     stalled_at: float | None = None
     defragmented: tuple[float, float] | None = None  # the start and end of the latest defragmentation
     awaits_member: bool = False
+    has_found_data: bool = False  # when it began to look for its member
     is_catching_up: bool = False  # a learner that is too far behind to be promoted
     ignores_clients: bool = False  # it hangs for them, but still votes
     finished_at: float | None = None

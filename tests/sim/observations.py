@@ -23,6 +23,7 @@ from etcdtui.model.cluster.storage.disk_contents import DiskContents, PathSize
 from etcdtui.model.membership.members import DiskMetrics, Traffic
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift import etcd_pod
+from etcdtui.openshift.host.host_output import parse_member_ids
 from etcdtui.openshift.host.job_directory import describe_job_directory_fault
 from etcdtui.openshift.host.lock_state import parse_lock
 from etcdtui.openshift.host.probe_output import parse_machine_of_node
@@ -125,6 +126,9 @@ def read_host_facts(cluster, host, *, has_host_access):
         ),
         etcdctl="container" if cluster.find_etcdctl_container(host) else "",
         openssl=True,
+        former_members=parse_member_ids(
+            host.files.get(LAYOUT.former_members_file, File()).content.decode().split()
+        ),
         booted_at=host.booted_at,
     )
     if not has_host_access:

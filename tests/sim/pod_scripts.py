@@ -79,6 +79,9 @@ def stop_containers(shell, *arguments):
                 assert set(arguments[::2]) == {"0"}, "with a grace period, it would go on listening"
                 shell.record("crictl", "kill", name)
                 host.kill_api_server()
+        elif name == "etcd" and set(arguments[::2]) == {"0"} and running & ids:
+            shell.record("crictl", "kill", name)
+            host.end_etcd(137)
         elif running <= ids and not (name == "etcd" and host.has_stray_etcd):
             # Only a replaced manifest brings another pod, as in a rollout.
             is_replaced = shell.files.get(MANIFESTS[name]) not in (None, pod.manifest)

@@ -20,6 +20,7 @@ from tests.sim import (
     openshift_scripts,
     pod_scripts,
     record_scripts,
+    returning_scripts,
 )
 from tests.sim.etcdctl import run_etcdctl
 from tests.sim.files import LAYOUT
@@ -33,6 +34,7 @@ SCRIPTS = (
     | api_pods.SCRIPTS
     | log_scripts.SCRIPTS
     | record_scripts.SCRIPTS
+    | returning_scripts.SCRIPTS
 )
 _NEED_DISK_SPACE = (
     *(host_scripts.start_usual_pod, host_scripts.print_upload_state, host_scripts.copy_into_directory),

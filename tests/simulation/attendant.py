@@ -103,6 +103,7 @@ class Attendant:
         self._finished, self._asked, self._progress_at = None, Counter(), cluster.now
         self._is_cancelling = False
         world.referee.open_window()
+        world.referee.returns.begin(self._run)
         self._handle = handle = world.etcdtui.operations.run(procedure, self._react)
         started_at = cluster.now
         while handle.is_running and not self._is_over:
@@ -127,6 +128,7 @@ class Attendant:
             self._finished, self._run.ending = event, event.ending
             world.log(f"ended: {event.status_text}: {event.message}")
             world.referee.outages.end(self._run)
+            world.referee.returns.end(self._run, event)
             if event.ending is Ending.DONE:
                 world.referee.check_done(self._run, event)
             else:

@@ -5,6 +5,9 @@ from enum import StrEnum
 
 class Property(StrEnum):
     ONE_ORIGIN = "one-origin"  # members with data of different origins never run together
+    WATCHED = (
+        "watched"  # a host that comes back starts no old member, and an old cluster that ran is reported
+    )
     ACCEPTED_COST = "accepted-cost"  # no command costs more quorum, service or data than the user accepted
     STATED_LOSS = "stated-loss"  # a restore gives up no more than its confirmed questions said
     NEWEST_DATA = "newest-data"  # unless the user chose, it takes the newest usable data that it can reach

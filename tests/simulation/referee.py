@@ -12,12 +12,14 @@ from bisect import bisect_right
 from pathlib import Path
 from types import SimpleNamespace
 
+from etcdtui.procedures.restore import step_keys
 from tests.sim.data import INSTALLATION
 from tests.simulation import by_hand, copies, truth
 from tests.simulation.data_referee import DataReferee
 from tests.simulation.goals import explain_missed_goal
 from tests.simulation.outage_referee import OutageReferee
 from tests.simulation.properties import Property, Violation
+from tests.simulation.return_referee import ReturnReferee
 from tests.simulation.rules import DISRUPTS, RULES, Change, Effect, classify_change, find_lost_lock
 from tests.simulation.server_referee import ServerReferee
 
@@ -43,6 +45,7 @@ class Referee:
         self._run, self.quorum_changed_at = None, 0.0
         self.data = DataReferee(world, self._fail, served)
         self.servers = ServerReferee(world, self._fail)
+        self.returns = ReturnReferee(world, self._fail)
         self.outages = OutageReferee(world, NOTICE_SECONDS)
         self.open_window()
         world.cluster.observers.append(self.observe)
@@ -65,6 +68,8 @@ class Referee:
     def note_action(self, run, step_key, program):
         self.observe()  # the run may have taken over stale locks since the last round
         self._steps.append((self._cluster.scheduler.elapsed, run, step_key, program))
+        if run.is_restore and step_key == step_keys.SCRIPT:
+            self.returns.note_script(run)
 
     def note_deletion(self):
         self._last_deletion = len(self._history)
@@ -106,6 +111,7 @@ class Referee:
             self._check_exchange(self._history[-1], facts)
         self._history.append(facts)
         self._check_origins()
+        self.returns.observe()
         self._check_rollout()
         self.data.observe(self._is_excused_cluster)
         self.outages.observe()
@@ -163,6 +169,10 @@ class Referee:
         if self._last_deletion <= first:
             self._check_copies(run, change, words)
         self._check_journal(program, run, step_key, change, words)
+        if change.effect is Effect.SET_ASIDE:
+            self.returns.check_set_aside(run, change.host, words[-1])
+        if change.effect is Effect.KILL_ETCD:
+            self.returns.check_kill(change.host)
         if change.effect is Effect.RESTORE:
             self.data.note_script(run, change.host)
         # A new manifest for a member that is already serving starts no other cluster.
@@ -220,6 +230,8 @@ class Referee:
     def _check_journal(self, program, run, step_key, change, words):
         record = program.journal._get_record_path(run.procedure.id).read_bytes()
         entries = (json.dumps({"kind": kind, "step": step_key})[1:-1] for kind in ("command", "work"))
+        if change.effect in (Effect.SET_ASIDE, Effect.KILL_ETCD):  # beside the steps
+            entries = (json.dumps({"subject": change.host})[1:-1],)
         if not any(entry.encode() in record for entry in entries):
             self._fail(Property.JOURNALED_ONCE, f"{change.effect} before its journal entry")
         if change.effect in _HAPPENS_ONCE:

@@ -24,6 +24,8 @@ class Effect(StrEnum):
     BLOCK_ETCD = "blocked etcd"
     START_ETCD = "started etcd"
     MOVE_DATA = "moved a member's data"
+    SET_ASIDE = "moved the data of a host that came back"
+    KILL_ETCD = "killed the etcd of a host that came back"
     RESTORE = "ran a restore script"
     REMOVE_MEMBER = "removed a member"
     ADD_MEMBER = "added a member"
@@ -67,6 +69,10 @@ def classify_change(cluster, words, before):
             return Change(Effect.MOVE_DATA, host)
         case (host, "mv" | "cp", _, path) if path == MANIFESTS["etcd"]:
             return Change(Effect.START_ETCD, host)
+        case (host, "set aside", *_):
+            return Change(Effect.SET_ASIDE, host)
+        case (host, "crictl", "kill", "etcd"):
+            return Change(Effect.KILL_ETCD, host)
         case (host, "rm", _):
             return Change(Effect.DELETE_FILE, host)
         case (host, "disable-etcd.sh"):

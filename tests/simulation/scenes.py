@@ -130,10 +130,11 @@ _RESTORE = (
         for start in ("restore-working", "restore-quorum", "undo-finished")
     ),
     *(
-        _scene("one cluster", start, Trait.POWER_CUT, _at("guard-off", "members-return"))
+        _scene("old data moved", start, Trait.POWER_CUT, _at(step, "members-return", presence=presence))
         for start in ("restore-outage", "restore-quorum")
+        for step, presence in (("etcd", "running"), ("end-restore-pod", "running"), ("start-restore", "away"))
     ),
-    _scene("one cluster", "undo-outage", _at("guard-off", "members-return")),
+    _scene("old data moved", "undo-outage", _at("guard-off", "members-return")),
     *(
         _scene(condition, start, Trait.FROZEN, occurrence)
         for start in ("restore-survivor", "restore-quorum")

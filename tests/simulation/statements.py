@@ -104,6 +104,12 @@ def asks_to_restart_clients(finished):
     return any("restart clients" in text.lower() for text in (finished.message, *finished.next_steps))
 
 
+def reports_old_cluster(finished):
+    return bool(
+        re.search(r"The old cluster (?:is running|ran|may be running|may have run) again", finished.message)
+    )
+
+
 def mentions_address_claims(text):
     return bool(re.search(r"IPAddressClaim|-claim-\d", text))
 

@@ -50,6 +50,7 @@ PARTS = (
     Part("lab-other", ("live/",)),
     Part("rig-restore", ("rig/test_whole_restore.py",)),
     Part("rig-pod-crash", ("rig/test_restore_pod_crash.py",)),
+    Part("rig-returning", ("rig/test_returning_hosts.py",)),
     Part("rig-worst-day", ("rig/test_worst_day.py",)),
     Part("rig-power-cut", ("rig/test_power_cut.py",)),
     Part("rig-replace", ("rig/test_replace",)),

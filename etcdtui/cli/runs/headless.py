@@ -25,7 +25,7 @@ from etcdtui.advice_text import Advice, attach_command, list_commands
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.step_text import commands_to_json
-from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, Notice, StepChanged, UserAnswer
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
@@ -189,6 +189,8 @@ class Console:
                 fields = {"step": event.step, "state": event.state.value, "sentence": event.message}
                 if event.gate is not None and event.gate.facts:
                     fields["asked"] = "; ".join(f"{label}: {value}" for label, value in event.gate.facts)
+            case Notice():
+                fields = {"step": event.step, "sentence": event.message}
             case Finished():
                 fields = {"ending": event.ending.value, "sentence": event.message}
                 if event.code:
@@ -207,7 +209,7 @@ class Console:
                 return
         if list_commands(event.message):
             fields |= commands_to_json(event.message)
-        kind = "finished" if isinstance(event, Finished) else "step"
+        kind = {Finished: "finished", Notice: "notice"}.get(type(event), "step")
         print_line(json.dumps({"event": kind, "procedure": self.procedure.id, **fields}), self.out)
 
 

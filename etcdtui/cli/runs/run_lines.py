@@ -11,7 +11,7 @@ from typing import TextIO
 
 from etcdtui.advice_text import Advice, ShellCommand, list_parts
 from etcdtui.model.advice.outage import describe_outage
-from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
+from etcdtui.procedures.engine.events import Event, Finished, Notice, Output, Progress, StepChanged
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure, Step
@@ -75,6 +75,8 @@ class RunPrinter:
                 self._show_step(self._procedure.get_step(event.step), event)
             case Progress() if self._is_terminal:
                 self._status_line.update(self._describe_progress(event))
+            case Notice() if event.message:
+                self._print_line(_WARNING_STATUS, event.message)
             case Output() if self._verbose:
                 for line in filter(str.strip, sanitize_lines(event.text)):
                     self._status_line.print_permanent(_format_line(_NO_STATUS, f"| {line}"), no_wrap=True)

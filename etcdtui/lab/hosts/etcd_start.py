@@ -9,9 +9,11 @@ from __future__ import annotations
 
 DISCOVERY_DONE_MESSAGE = "Waiting for ports"
 # A template for str.format. The discovery is skipped when a new cluster starts, but not after a restart.
+# OpenShift's pod never founds a cluster, so this one does not once ``paths.FOUNDED_MARKER`` exists.
 START_SCRIPT_TEMPLATE = """\
 set -eu
 export ETCD_NAME="${{NODE_{shell}_ETCD_NAME}}"
+[ ! -e /var/log/etcd/founded ] || ETCD_INITIAL_CLUSTER_STATE=existing
 scaling="check operator logs for possible scaling problems"
 list=""
 members() {{ etcdctl member list --command-timeout="$patience" 2>/dev/null; }}

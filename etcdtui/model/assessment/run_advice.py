@@ -36,6 +36,7 @@ _EFFECT_CODES = (
     FindingCode.MEMBERS_MISSING,
     FindingCode.LEARNER,
     FindingCode.CLUSTER_IDS_DIFFER,
+    FindingCode.OLD_DATA_OFF,
     FindingCode.OPERATOR_DEGRADED,
     FindingCode.OPERATOR_ENDPOINTS,
     FindingCode.OPERATOR_DISAGREES,
@@ -95,7 +96,10 @@ class RunAdvice:
         lock = self.run.lock
         if self.run.holds_nothing and lock.is_idle and self.health.level is HealthLevel.NO_QUORUM:
             return (*steps, self.step)
-        first = [problem.step for problem in problems if problem.keeps_learner_down and not problem.must_wait]
+        first = [step for step in steps if step.problem == FindingCode.OLD_CLUSTER_RUNS]
+        first += [
+            problem.step for problem in problems if problem.keeps_learner_down and not problem.must_wait
+        ]
         if self._is_guard_needed:
             first.append(self._guard_step)
         others = [step for step in steps if step not in first]
@@ -159,7 +163,7 @@ class RunAdvice:
         is_about_access = code.step_order is StepOrder.ACCESS or finding.host_key
         if (
             is_about_access
-            or code in (*_LOCK_CODES, FindingCode.INTERNAL_ERROR)
+            or code in (*_LOCK_CODES, FindingCode.INTERNAL_ERROR, FindingCode.OLD_CLUSTER_RUNS)
             or not (step or finding.caution)
         ):
             return False

@@ -45,7 +45,9 @@ def assess_cluster_health(view: ClusterView) -> ClusterHealth:
     if not health.violations or health.level not in (HealthLevel.HEALTHY, HealthLevel.DEGRADED):
         return health
     sentences = [f"{violation.summary}." for violation in health.violations]
-    if any(not row.is_voting and not row.member.learner for row in rows):
+    # The quorum of a cluster that a restore has superseded is no comfort.
+    is_superseded = any(violation.old_members and violation.member_ids for violation in health.violations)
+    if not is_superseded and any(not row.is_voting and not row.member.learner for row in rows):
         sentences.append(health.summary)
     return replace(health, level=HealthLevel.DEGRADED, summary=" ".join(sentences))
 

@@ -152,6 +152,8 @@ class HostFacts:
     clock_error: float = 0.0  # possible error of ``clock_offset`` after a slow response
     restore_pod: RestorePod | None = None  # set if etcd's manifest is that of a restore pod
     job_directory_fault: str = ""  # why no job can be started, as a clause
+    # The members that a restore with hosts off has superseded, as noted in this host's data
+    former_members: tuple[int, ...] | Unknown = ()
     booted_at: float | None = field(default=None, compare=False)  # by the local clock
 
     def clock_agrees_with(self, offset: float, error: float, limit: float = MAX_CLOCK_SKEW_SECONDS) -> bool:

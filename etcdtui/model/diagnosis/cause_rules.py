@@ -68,6 +68,8 @@ def determine_cause(evidence: Evidence) -> Diagnosis:
     """Return the diagnosis that explains most of the evidence."""
     summary = f"{evidence.name} {describe_member_state(evidence.row.state)}: cause unknown"
     unknown = Diagnosis(Cause.UNKNOWN, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
+    if old_cluster := invariant_rules.diagnose_old_cluster(evidence):
+        return old_cluster
     diagnosis = next(filter(None, (rule(evidence) for rule in _RULES)), unknown)
     return diagnose_routine_work(evidence, diagnosis.cause) or gate_irreversible_advice(evidence, diagnosis)
 

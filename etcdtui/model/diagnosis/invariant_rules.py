@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, lower_first
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
@@ -24,6 +24,29 @@ from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_
 from etcdtui.text import join_with_and
 
 _MTU_STEP = "Check that large packets pass between the hosts (MTU). Do not replace it"
+
+
+def diagnose_old_cluster(evidence: Evidence) -> Diagnosis | None:
+    """Beside a superseded cluster, the restored member looks like the one to repair or replace."""
+    violation = evidence.health.find_violation(Invariant.ONE_CLUSTER)
+    if violation is None or not violation.old_members:
+        return None
+    return Diagnosis(
+        Cause.OTHER_CLUSTER,
+        lower_first(violation.summary),
+        _format_reasons(violation),
+        Confidence.CERTAIN,
+        advise_stopping_old_cluster(evidence.view, violation),
+        advice=RecommendedAction.LEAVE,
+    )
+
+
+def advise_stopping_old_cluster(view: ClusterView, violation: InvariantCheck) -> str:
+    return Advice(
+        f"Power off {join_with_and(violation.old_members)} before clients write more there. "
+        "If that cluster has the data to keep, see",
+        view.hints.format_help_command("cluster-faults"),
+    )
 
 
 def diagnose_stalled_writes(evidence: Evidence) -> Diagnosis | None:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.operators.blocked_join import advise_returning_manifest, find_member_blocking_joins
 from etcdtui.model.cluster.operators.open_items import format_node_deletion_command
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.surplus_member import is_surplus_member
@@ -76,6 +77,10 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         template = (obstacle.command or "").replace("{", "{{").replace("}", "}}")
         summary = f"the new member on {node.name} has no pod"
         return Diagnosis(obstacle.cause, summary, reasons, command=template)
+    if node and node == find_member_blocking_joins(evidence.view):
+        summary = f"the new member on {node.name} has no manifest, and keeps other nodes from joining"
+        step = advise_returning_manifest(node)
+        return Diagnosis(Cause.MANIFEST_MISSING, summary, reasons, Confidence.CERTAIN, step, is_manual=True)
     unstarted = platform.seen_etcd_operator.find_condition("EtcdMembersProgressing")
     since = unstarted.changed_at if unstarted and unstarted.status == "True" else None
     seconds_waited = evidence.view.now - since if since else count_quiet_seconds(evidence.view)

@@ -17,6 +17,7 @@ from etcdtui.model.findings import (
     host_backups,
     hosts,
     invariants,
+    left_out_hosts,
     leftover_data,
     locks,
     logged_faults,
@@ -46,6 +47,7 @@ from etcdtui.text import join_with_and, sanitize
 RULES: tuple[Rule, ...] = (
     *quorum.RULES,
     *invariants.RULES,
+    *left_out_hosts.RULES,
     *members.RULES,
     *reported_members.RULES,
     *bottlenecks.RULES,

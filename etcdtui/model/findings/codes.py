@@ -66,6 +66,13 @@ class FindingCode(PublicCode):
     VERSIONS_DIFFER = "versions-differ", "members run different versions of etcd", 4
     ETCD_DEFECT = "etcd-defect", "this version of etcd has a known defect", 6
     CLUSTER_IDS_DIFFER = "cluster-ids-differ", "the hosts run several clusters", 1, StepOrder.SECOND_CLUSTER
+    OLD_CLUSTER_RUNS = (
+        "old-cluster-runs",
+        "a cluster that a restore replaced runs",
+        0,
+        StepOrder.SECOND_CLUSTER,
+    )
+    OLD_DATA_OFF = "old-data-off", "hosts that are off may have the data from before a restore", 1
     LEADERS_DIFFER = "leaders-differ", "members report different leaders", 3
     MEMBER_SLOW = "member-slow", "a member delays its clients", 3
     QUORUM_SLOW = "quorum-slow", "reads that need a quorum are slow", 4

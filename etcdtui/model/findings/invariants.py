@@ -58,7 +58,10 @@ def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
             continue
         code, key, cause = _VIOLATIONS[violation.invariant]
         evidence = make_rows("Observed", *violation.details)
-        evidence += make_rows("Note", _EXPLANATIONS[violation.invariant])
+        if violation.old_members:
+            code = FindingCode.OLD_CLUSTER_RUNS
+        else:
+            evidence += make_rows("Note", _EXPLANATIONS[violation.invariant])
         step = advise_on_violation(view, health, violation)
         finding = Finding(
             code,

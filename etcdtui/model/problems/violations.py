@@ -8,13 +8,15 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantCheck, list_removed_alarm_members
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import DISARM_COMMAND, Cause, format_default_step
-from etcdtui.model.diagnosis.invariant_rules import advise_repeating_restore
+from etcdtui.model.diagnosis.invariant_rules import advise_repeating_restore, advise_stopping_old_cluster
 from etcdtui.model.problems.ordering import list_problems
 
 
 def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: InvariantCheck) -> str:
     hashes = view.hints.format_key(ReadKey.HASHES)
     match violation.invariant:
+        case Invariant.ONE_CLUSTER if violation.old_members:
+            return advise_stopping_old_cluster(view, violation)
         case Invariant.ONE_CLUSTER:
             return Advice(
                 "Decide which cluster has the data to keep. Stop the other before clients write to "

@@ -13,7 +13,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
-from etcdtui.model.cluster.platform import OperatorFacts
+from etcdtui.model.cluster.platform import HostFacts, OperatorFacts
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
@@ -116,6 +116,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(LoggedEvent, "occurrences", []),
     ),
     5: (
+        Added(HostFacts, "former_members"),
         Added(HostInspection, "manifest_placed_at", None),
         Added(EtcdOperatorFacts, "has_other_overrides"),
     ),

@@ -190,8 +190,13 @@ def parse_full_probe(
         writing_since=_find_backup_start_time(running),
         listing_digest=_parse_files_digest(sections),
         restore_pod=recognize_restore_pod(get_first_line(sections, "restore-pod")),
+        former_members=parse_member_ids(sections.get("former", ())),
         booted_at=request_times.started - int(uptime) if uptime.isdecimal() and len(uptime) < 12 else None,
     )
+
+
+def parse_member_ids(lines: Sequence[str]) -> tuple[int, ...]:
+    return tuple(int(line, 16) for line in lines if re.fullmatch(r"[0-9a-f]{1,16}", line))
 
 
 def parse_quick_probe(

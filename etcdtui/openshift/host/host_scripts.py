@@ -98,6 +98,7 @@ def build_full_probe_script(
         layout.resolve(UPDATE_BACKUPS_PATH),
         last_facts.listing_digest if last_facts and last_facts.certificates else "",
         layout.resolve("/proc/uptime"),
+        layout.former_members_file,
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from etcdtui.advice_text import Advice
@@ -75,6 +75,9 @@ class RunContext:
 
     def get_accepted(self, name: str) -> Any:
         return self._history.accepted.get(name)
+
+    def get_watched(self) -> Mapping[str, Mapping[str, Any]]:
+        return self._history.watched
 
     def list_runs(self) -> Sequence[RunRecord]:
         return self._journal.list_runs(self._cluster.view().storage_name) if self._journal else ()

@@ -40,7 +40,10 @@ def list_nodes_kept_off(procedure: Procedure, history: RunHistory) -> tuple[str,
     step_history = _read_step(history, procedure.keep_off_confirmation)
     was_asked = step_history.is_settled or step_history.state is StepState.WAITING
     is_relied_on = was_asked or not procedure.keep_off_confirmation or procedure.inherits_changes
-    return procedure.keep_off if is_relied_on or has_changed_cluster(procedure, history) else ()
+    if not (is_relied_on or has_changed_cluster(procedure, history)):
+        return ()
+    cleared = set(procedure.watch.list_cleared(history)) if procedure.watch else set()
+    return tuple(node for node in procedure.keep_off if node not in cleared)
 
 
 def awaits_members(procedure: Procedure, history: RunHistory) -> bool:

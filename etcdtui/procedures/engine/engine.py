@@ -47,6 +47,7 @@ from etcdtui.procedures.engine.procedure import (
     describe_remaining_work,
 )
 from etcdtui.procedures.engine.remaining_tasks import read_tasks
+from etcdtui.procedures.engine.run_watch import RunWatch
 from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_guard import StepGuard
 from etcdtui.procedures.engine.step_outcome import (
@@ -173,16 +174,22 @@ class _StepSequence:
         self._executor = Executor(
             procedure.id, session, jobs, self._checker.context, self._locks.guard_runner
         )
+        self._watch = RunWatch(procedure, session, self._checker.context, self._locks)
         self._current_step: Step | None = None
         self._work_result = CheckResult(True, "")  # result of the last LocalWork or ApiWrites
 
     def run(self) -> Finished:
         try:
-            finished = self._append_changes(self._run_and_handle_errors())
+            self._watch.start()
+            finished = self._run_and_handle_errors()
         finally:
+            self._watch.close()
             # Even after a crash. Otherwise the locks would look active for as long as this process lives.
             self._locks.stop_refreshing()
             self._guard.close_watches()
+        if watched := self._procedure.describe_watched(self._session.history):
+            finished = replace(finished, message=Advice(finished.message, watched))
+        finished = self._append_changes(finished)
         if finished.ending is Ending.DONE:
             keep_finished_run(self._procedure, self._cluster, self._session.history)
         return self._locks.release(finished, has_open_job=bool(self._busy_host))

@@ -75,6 +75,14 @@ class Progress:
 
 
 @dataclass(frozen=True, slots=True)
+class Notice:
+    """What the procedure's watch has seen and done so far, during ``step``. It replaces the last notice."""
+
+    step: str
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
 class Finished:
     """The end of a run, with its final message.
 
@@ -99,4 +107,4 @@ class Finished:
         return f"{self.ending.value}, {self.incomplete}" if self.incomplete else self.ending.value
 
 
-Event = StepChanged | Output | Progress | Finished
+Event = StepChanged | Output | Progress | Notice | Finished

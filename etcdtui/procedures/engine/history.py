@@ -77,6 +77,8 @@ class RunHistory:
     # hosts that this run has locked or tried to lock
     locked_hosts: set[str] = field(default_factory=set)
     accepted: dict[str, Any] = field(default_factory=dict)  # what the user confirmed; see ``Gate.accepts``
+    # By subject; see ``Watch``. It is replaced and never changed, so any thread may read it.
+    watched: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     entries: list[JournalEntry] = field(default_factory=list, compare=False, repr=False)
     # After a takeover: the run's earlier IDs, and the node and address of each host that it knew
     predecessors: tuple[str, ...] = ()
@@ -104,6 +106,8 @@ class RunHistory:
             self.locked_hosts |= set(map(str, entry.facts["hosts"]))
         if entry.kind == "accepted" and isinstance(entry.facts.get("values"), dict):
             self.accepted |= entry.facts["values"]
+        if entry.kind == "watched" and isinstance(entry.facts.get("facts"), dict):
+            self.watched = {**self.watched, entry.get_text("subject"): entry.facts["facts"]}
         if entry.kind == "inherited":
             self.inherited_nodes = tuple(map(str, entry.facts.get("nodes", ())))
         if entry.kind == "resumed":

@@ -156,6 +156,9 @@ class StepContext(ClusterAccess, Protocol):
         Runs of earlier versions recorded none.
         """
 
+    def get_watched(self) -> Mapping[str, Mapping[str, Any]]:
+        """Return the facts that the procedure's ``Watch`` has last recorded of each subject."""
+
     def list_runs(self) -> Sequence[RunRecord]:
         """List this machine's runs on this cluster, newest first. Raises JournalError."""
 
@@ -182,6 +185,16 @@ class Reporter(Protocol):
         Raises Cancelled once the work must stop. After an outage, or if a condition no longer holds, it
         raises ChecksOutdated, which makes the engine repeat all checks and then restart the work.
         """
+
+
+class WatchReporter(Protocol):
+    """Lets a watch record what it sees and does. Both methods raise Cancelled once the run has ended."""
+
+    def record(self, subject: str, facts: Mapping[str, Any]) -> None:
+        """Write the subject's facts to the journal if they have changed. Call this before a change, too."""
+
+    def guard_runner(self, host: str, runner: Runner) -> Runner:
+        """Return the runner for one change. Raises NotAllowed if the run has lost its lock."""
 
 
 # A function that needs only a ClusterAccess also fits
@@ -512,6 +525,20 @@ class Condition:
 
 
 @dataclass(frozen=True, slots=True)
+class Watch:
+    """Work beside all steps and questions, for a danger that cannot wait until the next check.
+
+    Each subject is polled on a thread of its own, and a poll returns the seconds until the next one.
+    """
+
+    subjects: tuple[str, ...]
+    make_poll: Callable[[str], Callable[[StepContext, WatchReporter], float]]
+    describe: Callable[[RunHistory], str]  # for the screen, the result and the history; "" for nothing
+    list_changes: Callable[[RunHistory], Iterable[StepChange]]
+    list_cleared: Callable[[RunHistory], Iterable[str]]  # the nodes of ``keep_off`` that may now be on
+
+
+@dataclass(frozen=True, slots=True)
 class Procedure:
     """A plan, ready to run."""
 
@@ -525,6 +552,7 @@ class Procedure:
     summary: LabelledLines = ()  # the decisive facts, at most five lines above the steps
     outage: Outage | None = None  # None if etcd and the API keep working
     conditions: tuple[Condition, ...] = field(default=(), compare=False)  # besides the lock
+    watch: Watch | None = field(default=None, compare=False)
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
     works_on_full_disks: bool = False  # it needs no space, and no lock if no host has space for one
     was_reordered: bool = False  # a run of an earlier release resumes in today's order of its steps
@@ -649,7 +677,10 @@ class Procedure:
                 changes.extend(step.derive_changes(step_history))
             else:
                 changes.extend(filter_recorded_changes(step.changes or (), step_history))
-        return tuple(changes)
+        return (*changes, *(self.watch.list_changes(history) if self.watch else ()))
+
+    def describe_watched(self, history: RunHistory) -> str:
+        return self.watch.describe(history) if self.watch else ""
 
 
 NEXT_STEPS_FACT: Final = "next"
@@ -658,7 +689,7 @@ BACKUP_IS_NEXT_FACT: Final = "backup_is_next"
 """A fact of the same step: the first of those is to take a backup."""
 
 INCOMPLETE_FACT: Final = "left"
-"""A fact of a procedure's last step: a clause about what turned out to be incomplete."""
+"""A fact of a procedure's last step: a clause about what turned out to be incomplete, or "" for nothing."""
 
 ALREADY_DONE_FACT: Final = "found_done"
 """A fact of any step: its goal was reached before this run did anything for it. It is shown as skipped."""
@@ -684,7 +715,7 @@ def pass_with_warnings(message: str, *warnings: str) -> CheckResult:
 
 def describe_remaining_work(history: RunHistory, step_keys: Sequence[str], left_out: str) -> str:
     """Return a clause about what a run that is done has left to do, or "". Its plan omitted ``left_out``."""
-    if clause := history.get_step(step_keys[-1]).facts.get(INCOMPLETE_FACT) or left_out:
+    if clause := history.get_step(step_keys[-1]).facts.get(INCOMPLETE_FACT, left_out):
         return str(clause)
     skipped_count = sum(bool(history.get_step(key).facts.get("skipped")) for key in step_keys)
     return f"{format_count(skipped_count, 'step')} skipped" if skipped_count else ""

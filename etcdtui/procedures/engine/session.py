@@ -106,6 +106,7 @@ class RunSession:
         self.answer_count = 0
         self.on_prompt: Callable[[], None] = lambda: None
         self._emit, self._now = emit, now
+        self._write_lock = runtime.make_lock()
         self._output_chars = 0
         self._step_started = self.runtime.monotonic()
 
@@ -114,8 +115,9 @@ class RunSession:
     def write_entry(self, kind: str, step: Step | None = None, **facts: Any) -> None:
         """Append an entry to the record. It is on disk when this returns. Raises JournalError."""
         step_key = step.key if step else ""
-        entry = self.writer.write(self._now(), kind, step_key, **facts)
-        self.history.apply_entry(entry)
+        with self._write_lock:  # a watch writes from its own threads
+            entry = self.writer.write(self._now(), kind, step_key, **facts)
+            self.history.apply_entry(entry)
 
     def set_step_state(
         self,

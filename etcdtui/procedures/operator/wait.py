@@ -17,6 +17,7 @@ from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.blocked_join import advise_returning_manifest, find_member_blocking_joins
 from etcdtui.model.cluster.operators.open_items import (
     ROLLOUT_OVERDUE_SECONDS,
     describe_blocked_rollout,
@@ -163,10 +164,12 @@ def read_optional_object(api: KubernetesApi, path: str) -> Mapping[str, Any]:
 
 
 def _suggest_next_step(view: ClusterView) -> str:
-    """Return advice if the rollout is stuck or the quorum guard blocks it, and "" otherwise.
+    """Return advice if a member, a stuck installer or the quorum guard blocks the rollout, and "" otherwise.
 
-    Neither of these clears by itself.
+    None of these clears by itself.
     """
+    if node := find_member_blocking_joins(view):
+        return f"The new member on {node.name} has no pod. {advise_returning_manifest(node)}."
     if stuck_target := describe_blocked_rollout(view):
         return Advice(f"For now {stuck_target.state}.", stuck_target.step.message)
     health, operator = assess_cluster(view).health, view.platform.seen_etcd_operator

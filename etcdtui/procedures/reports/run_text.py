@@ -202,6 +202,9 @@ def _format_entry(entry: JournalEntry, number: str) -> list[str]:
             return [f"{prefix}abandoned: {sanitize(entry.get_text('reason'))}"]
         case "inherited":
             return [f"{prefix}replaced the lock of a restore that had changed the cluster"]
+        case "watched":
+            details = sanitize(json.dumps(facts.get("facts")), 1000)
+            return [f"{prefix}seen on {sanitize(entry.get_text('subject'))}: {details}"]
         case "tidied":
             return [f"{prefix}the records of its commands were removed from the hosts"]
         case "finished":

@@ -93,6 +93,9 @@ def summarise_changes(procedure: Procedure, history: RunHistory) -> str:
         messages = [NO_CHANGES_MESSAGE]
     if procedure.kind not in RESTORE_KINDS:  # it is the undo of a restore
         messages.insert(0, "The undo is not finished.")
+    elif history.watched and not may_have_started_etcd(history.get_step(step_keys.SCRIPT)):
+        # With a host that came back, the old cluster may regain quorum, and an undo is then refused.
+        messages.insert(0, cite_hint("Abandon it, and take the next step", format_key(WriteKey.ABANDON)))
     elif changes:
         messages.insert(0, advise_undoing() if _needs_undo(changes) else "Nothing needs to be undone.")
     return Advice(*messages)

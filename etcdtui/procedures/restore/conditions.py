@@ -24,6 +24,8 @@ from etcdtui.procedures.restore.decision import (
     RestoreTargets,
 )
 from etcdtui.procedures.restore.off_hosts import check_hosts_are_off, has_sign_of_life
+from etcdtui.procedures.restore.returning.host_data import read_host_data
+from etcdtui.procedures.restore.returning.steps import check_old_data_moved, make_old_data_gate
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     check_restored_etcd_runs,
     find_recovery_etcd_access,
@@ -114,6 +116,9 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
             "loss", check_loss_accepted(decision), frozenset({step_keys.SCRIPT}), reconfirm=reconfirm
         )
     after_script = select_steps(steps, after=step_keys.SCRIPT)
+    if decision.powered_off_others:
+        reconfirm = make_old_data_gate(decision)
+        yield Condition("old data moved", check_old_data_moved(decision), after_script, reconfirm=reconfirm)
     pod_starts = after_script & _POD_START_KEYS
     yield Condition("manifest in place", check_etcd_manifest_exists(decision), pod_starts)
     after_script -= pod_starts
@@ -199,17 +204,15 @@ def _check_no_second_cluster(context: StepContext, decision: RestoreTargets) -> 
         for node in decision.others
         if node.host in reachable_hosts and not any(_is_member_on_node(member, node) for member in members)
     ]
-    for node, state in read_host_states(decision, outsiders, context):
-        if state.has_data and not state.runtime_responded:
-            return refuse_as_unknown(
-                f"{node.host} has etcd data but is not a member, and its crictl is not responding. "
-                "Start crio there, or power the host off."
-            )
-        if state.has_data and "etcd" in state.running_containers:
+    for node in outsiders:
+        # A container that only waits to be added has not opened the data.
+        data = read_host_data(context, context.runner(node.host), decision, node)
+        if any(directory.is_open for directory in data.directories):
             return CheckResult(
                 False,
                 f"etcd is running on {node.host} with data that is not from the restored cluster. Power the "
-                f"host off, or move {node.get_manifest_path('etcd')} and then {node.member_directory} away.",
+                f"host off, or move {node.member_directory} away and stop etcd's container. Leave its "
+                "manifest, because the operator needs the pod.",
             )
     # etcd may answer on a host that SSH does not reach. An old member list would blame the restored cluster.
     is_list_current = view.members.value is not None and view.members.value.members == members

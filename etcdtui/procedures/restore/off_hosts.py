@@ -19,7 +19,9 @@ from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.returning.record import list_cleared_nodes
 from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT
+from etcdtui.remote.runner import Runner
 
 RESPONDING_FAULTS = frozenset(
     {Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.UNEXPECTED_RESPONSE}
@@ -36,10 +38,13 @@ _POWER_OFF_ADVICE = "Power the host off first, or it will form a second cluster.
 def check_hosts_are_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check all hosts that are meant to be off, in parallel, because silence takes seconds."""
     view = context.view()
+    # After a failed attempt of the script, the data of a host that came back meanwhile is out of use.
+    cleared = list_cleared_nodes(decision, context.get_watched())
     nodes_by_check = {
         partial(check, context, view, node): node
         for check in (_check_host_is_off, _check_ports_are_closed)
         for node in decision.powered_off_others
+        if node not in cleared
     }
     outcomes = call_for_each(
         "checking a host", lambda check: check(), nodes_by_check, runtime=context.runtime
@@ -72,8 +77,8 @@ def _check_host_is_off(context: StepContext, view: ClusterView, node: ControlPla
     if error is None:
         return CheckResult(
             False,
-            f"{node.host} responds over SSH again. Power it off, or abandon this run and plan again to "
-            "include it.",
+            f"{node.host} responds over SSH again, and may have newer data. Nothing has been restored yet, "
+            "so abandon this run and take the cluster's next step. To continue instead, power it off.",
         )
     refused_by_host = isinstance(error, ConnectionRefused) and not isinstance(error, ForwardingRefused)
     if refused_by_host or not isinstance(error, Unreachable) or error.has_host_answered:
@@ -96,14 +101,16 @@ def _check_ports_are_closed(context: StepContext, view: ClusterView, node: Contr
     return CheckResult(True, "")
 
 
+def get_ssh_runner(context: StepContext, host: str) -> Runner:
+    """The transport may have fallen back to the API, whose errors say nothing about the host."""
+    runner = context.runner(host)
+    return runner.ssh if isinstance(runner, HostTransport) and runner.ssh is not None else runner
+
+
 def _try_ssh(context: StepContext, host: str) -> EtcdTuiError | None:
     """Return the error of a login, or None if it works."""
-    runner = context.runner(host)
-    # The transport may have fallen back to the API, whose errors say nothing about the host.
-    if isinstance(runner, HostTransport) and runner.ssh is not None:
-        runner = runner.ssh
     try:
-        runner.run(("true",), timeout=HOST_QUERY_TIMEOUT)
+        get_ssh_runner(context, host).run(("true",), timeout=HOST_QUERY_TIMEOUT)
     except EtcdTuiError as error:
         return error
     return None

@@ -42,4 +42,6 @@ def _get_revision(run: StepContext | RunHistory, key: str) -> int:
 
 
 def _get_fact(run: StepContext | RunHistory, key: str, name: str) -> Any:
-    return run.get_step(key).facts.get(name) if isinstance(run, RunHistory) else run.get_fact(key, name)
+    if isinstance(run, RunHistory):  # without adding the step, so that any thread may ask
+        return run.steps[key].facts.get(name) if key in run.steps else None
+    return run.get_fact(key, name)

@@ -29,6 +29,7 @@ START_USUAL_POD: Final = "start usual pod"
 START_API_SERVER: Final = "start api server"
 API_STARTED: Final = "api"
 
+MEMBERS_JOINED: Final = "members"
 CHECK_WATCHES: Final = "watchers"
 
 

@@ -6,7 +6,7 @@ those declarations. With ``added_later``, a restore that was started without the
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import chain, takewhile
 
@@ -28,6 +28,8 @@ from etcdtui.procedures.restore.phases import (
     format_stop_phase,
 )
 from etcdtui.procedures.restore.questions import LossQuestion, make_confirmation_step
+from etcdtui.procedures.restore.returning.steps import make_record_members_step, make_wait_for_returned_step
+from etcdtui.procedures.restore.returning.watch import make_watch, summarize_watch
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
 from etcdtui.procedures.restore.steps.checks.check_hosts import (
@@ -118,7 +120,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *make_backup_and_report_steps(procedure_id, decision),
         ),
     )
-    return adapt_older_steps(decision, question, chain.from_iterable(phases))
+    return adapt_older_steps(decision, question, _add_steps_for_off_hosts(decision, phases))
 
 
 def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
@@ -136,7 +138,18 @@ def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         assign_phase(format_redeploy_phase(decision), *etcd_only.make_etcd_rollout_steps(decision)),
         assign_phase(VERIFY_PHASE, *make_final_check_steps(decision, ends_run=True)),
     )
-    return adapt_older_steps(decision, question, chain.from_iterable(phases))
+    return adapt_older_steps(decision, question, _add_steps_for_off_hosts(decision, phases))
+
+
+def _add_steps_for_off_hosts(decision: RestoreTargets, phases: Iterable[Iterable[Step]]) -> Iterator[Step]:
+    later_steps = {
+        step_keys.ETCD_STARTED: make_record_members_step,
+        step_keys.MEMBERS_JOINED: make_wait_for_returned_step,
+    }
+    for step in chain.from_iterable(phases):
+        yield step
+        if decision.powered_off_others and step.key in later_steps:
+            yield from assign_phase(step.phase, later_steps[step.key](decision))
 
 
 def _make_stop_phase(decision: RestoreTargets, question: LossQuestion) -> Iterator[Step]:
@@ -189,9 +202,10 @@ def make_restore_procedure(
             decision,
             steps,
             reasons,
-            summary=(("Lost", decision.lost), *source_rows),
+            summary=(("Lost", decision.lost), *source_rows, *summarize_watch(decision)),
             outage=estimate_outage(decision, steps),
             conditions=tuple(iter_restore_conditions(decision, steps)),
+            watch=make_watch(decision),
             incomplete=describe_missing_nodes(decision),
             # If no host has data left, only the backup says which cluster this is.
             openshift_id=decision.backup.openshift_id if isinstance(decision, RestoreDecision) else "",

@@ -93,6 +93,11 @@ def render_run_banner(run: DisplayedRun, width: int) -> list[Line]:
         )
     if not run.has_started:
         return _render_plan_banner(run, width)
+    notice = (("▲ ", Role.WARN), (run.format_prose(run.notice), Role.WARN))
+    return [*(_wrap_message(notice, width) if run.notice else ()), *_render_question(run, width)]
+
+
+def _render_question(run: DisplayedRun, width: int) -> list[Line]:
     step = run.current_step
     if step is None or not run.list_choices():
         return []

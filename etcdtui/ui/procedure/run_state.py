@@ -9,7 +9,15 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from etcdtui.advice_text import change_sentences
-from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import (
+    Event,
+    Finished,
+    Notice,
+    Output,
+    Progress,
+    StepChanged,
+    UserAnswer,
+)
 from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Procedure, Step
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
@@ -95,6 +103,7 @@ class DisplayedRun:
         self.handle: EngineHandle | None = None
         self.finished: Finished | None = None
         self.remaining_changes: tuple[str, ...] | None = None  # None until they are read
+        self.notice = ""
         self.cancelling = False
         self.cancel_confirmed_for: str | None = None  # the key of a step
         self.started_at: float | None = None
@@ -283,6 +292,9 @@ class DisplayedRun:
         if isinstance(event, Finished):
             self.finished = event
             self.finished_at = self.clock()
+            return
+        if isinstance(event, Notice):
+            self.notice = event.message
             return
         record = self.records.get(event.step)
         if record is None:

@@ -178,6 +178,9 @@ class FakeContext:
     def get_accepted(self, name: str) -> Any:
         return None
 
+    def get_watched(self) -> dict[str, Any]:
+        return {}
+
     def list_runs(self) -> Sequence[Any]:
         return ()
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.lab import paths, yaml_file
+from etcdtui.lab import host_files, paths, yaml_file
 from etcdtui.lab.hosts import manifests, pod
 from etcdtui.lab.paths import LabLayout, LabNode
 from tests.support.waiting import WAIT_TIMEOUT
@@ -126,6 +126,12 @@ def test_first_start_of_a_new_cluster_skips_discovery(layout):
     result = run_etcd_container(layout, founding=True)
     assert result.etcd_settings == ["masternode3", "new", format_initial_cluster(layout.nodes)]
     assert "attempt" not in result.log
+
+
+def test_first_pod_without_data_founds_no_second_cluster(layout):
+    host_files.mark_founded(layout.nodes[2])
+    result = run_etcd_container(layout, founding=True)
+    assert result.exit_code == 1 and "failed to create etcd client" in result.log
 
 
 def test_restarted_founding_member_runs_discovery(layout):

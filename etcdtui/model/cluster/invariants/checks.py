@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.model.cluster.invariants.api_caches import CacheState, CacheSurvey
+from etcdtui.model.cluster.invariants.former_members import list_former_ids, list_running_former_members
 from etcdtui.model.cluster.invariants.observations import PeerPortCheck, PortState, UnlistedEndpoint
 from etcdtui.model.cluster.invariants.revisions import RevisionGap, compare_revisions
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState, build_member_rows
@@ -55,6 +56,7 @@ class InvariantCheck:
     summary: str
     details: tuple[str, ...] = ()
     member_ids: frozenset[int] = frozenset()
+    old_members: tuple[str, ...] = ()  # those that run a cluster which a restore has superseded
 
     @property
     def is_violated(self) -> bool:
@@ -116,6 +118,8 @@ def _check_one_cluster(view: ClusterView, rows: Sequence[MemberHealth]) -> Invar
         if endpoint.url in unlisted_urls
         and view.now - endpoint.checked_at <= UNLISTED_ENDPOINT_MAX_AGE_SECONDS
     ]
+    if old_cluster := _find_old_cluster(view, rows, unlisted):
+        return old_cluster
     names_by_cluster_id: dict[int, list[str]] = {}
     foreign_ids = set()
     for row in rows:
@@ -143,6 +147,32 @@ def _check_one_cluster(view: ClusterView, rows: Sequence[MemberHealth]) -> Invar
         summary = f"It is unknown whether another etcd runs on {join_with_and(unanswered)}"
         return InvariantCheck(invariant, InvariantState.NOT_CHECKED, summary)
     return InvariantCheck(invariant, InvariantState.HOLDS, "Every etcd that responds belongs to this cluster")
+
+
+def _find_old_cluster(
+    view: ClusterView, rows: Sequence[MemberHealth], unlisted: Sequence[UnlistedEndpoint]
+) -> InvariantCheck | None:
+    """The member list may be that of either cluster, and a quorum restore keeps the cluster's ID."""
+    former_ids, listed = list_former_ids(view), list_running_former_members(view, rows)
+    names = {row.member.id: row.member.label for row in listed}
+    for endpoint in unlisted:
+        if endpoint.status is not None and endpoint.status.member_id in former_ids:
+            names[endpoint.status.member_id] = _name_endpoint(endpoint)
+    if not names:
+        return None
+    old_members = tuple(sorted(names.values()))
+    restored_hosts = join_with_and(sorted({former_ids[member_id] for member_id in names}))
+    return InvariantCheck(
+        Invariant.ONE_CLUSTER,
+        InvariantState.VIOLATED,
+        f"The cluster from before a restore is running again on {join_with_and(old_members)}",
+        (
+            f"The restored data is on {restored_hosts}",
+            "It does not get what clients write to the old cluster",
+        ),
+        frozenset(row.member.id for row in listed),
+        old_members,
+    )
 
 
 def _is_separate_cluster(view: ClusterView, endpoint: UnlistedEndpoint) -> bool:

@@ -16,7 +16,7 @@ from typing import TypeVar
 
 from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import get_current_process
-from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.errors import EtcdTuiError, NotAllowed, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -167,6 +167,19 @@ class RunLocks:
             return runner
         layout, is_locked = self._cluster.get_layout(host_name), host_name in self._confirmed_hosts
         return GuardedRunner(runner, layout, self._procedure.id, is_locked, self._refresh_due.set)
+
+    def guard_unlocked_host(self, host_name: str, runner: Runner) -> Runner:
+        """Return the runner for a change beside the steps, once the other hosts have confirmed the lock.
+
+        Any thread may call this. Raises NotAllowed.
+        """
+        locked = sorted(self._held_hosts or self._session.history.locked_hosts)
+        answering = [name for name in self._list_lockable_hosts() if name in locked]
+        self._ask_hosts(partial(self._refresh_lock, locked), answering)
+        if self._is_displaced:
+            raise NotAllowed("This run no longer has its lock.", code=Refusal.LOCKED)
+        layout = self._cluster.get_layout(host_name)
+        return GuardedRunner(runner, layout, self._procedure.id, False, self._refresh_due.set)
 
     def _inherit_changes(self, step: Step) -> None:
         """A restore in the place of a half-done one keeps the lock from the start, even if it is declined."""

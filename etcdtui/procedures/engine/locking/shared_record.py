@@ -34,6 +34,7 @@ _SHARED_FACTS = {
     "attempt": ("number",),
     "accepted": ("values",),
     "inherited": ("nodes",),
+    "watched": ("subject", "facts"),
 }
 # 0.6.0 reads no state, and would finish such a run. It refuses a record of an unknown kind.
 _ABANDONED_PREFIX = "abandoned "

@@ -130,6 +130,10 @@ def _add_changes(
     """A run explains nothing before its first change, or while it is interrupted."""
     if entry.severity is Severity.GOOD and (result := _describe_result(procedure)):
         entry = replace(entry, text=result)
+    if watched := procedure.describe_watched(build_history(journal)):
+        at = next(line.at for line in journal if line.kind == "watched")
+        note = HistoryEntry(at, at, watched.rstrip("."), Severity.WARNING)
+        entry = replace(entry, details=(*entry.details, note))
     changing_keys = {step.key for step in procedure.steps if changes_cluster(procedure, step)}
     changed_hosts = list_changed_hosts(procedure, build_history(journal))
     start = next((line.at for line in journal if line.step in changing_keys), None)

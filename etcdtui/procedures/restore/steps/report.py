@@ -23,6 +23,7 @@ from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.outage import describe_measured_outage
+from etcdtui.procedures.restore.returning.record import describe_returns
 from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.steps.checks.final_checks import list_remaining_tasks, report_remaining_tasks
 from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
@@ -168,6 +169,8 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield f"- lost: {describe_loss(decision, context)}"
     if outage := describe_measured_outage(decision, context.get_step_history):
         yield f"- {outage}"
+    if returns := describe_returns(decision, context):
+        yield f"- {returns}"
     for risk in list_accepted_risks(decision, context):
         is_main = risk in decision.accept and risk not in decision.extra_risks
         phrase = context.get_step_history(step_keys.CONFIRMATION).phrase if is_main else risk.phrase

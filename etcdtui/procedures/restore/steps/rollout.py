@@ -37,6 +37,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.replace.steps.operator_steps import make_disable_guard_step, make_enable_guard_step
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import RESTORED_OVERRIDES_PLACEHOLDER, RestoreTargets
 from etcdtui.text import join_with_and
 
@@ -108,7 +109,7 @@ def make_wait_for_members_step(decision: RestoreTargets) -> Step:
     if not decision.reachable_others:  # no other member will join
         title = f"Check the member on {decision.recovery.host}"
         if decision.powered_off_others:
-            explanation = "It is the only member until the other hosts are rebuilt."
+            explanation = "It is the only member until the other hosts are back."
         else:
             explanation = "It is the only member."
     goal = Goal(
@@ -121,7 +122,7 @@ def make_wait_for_members_step(decision: RestoreTargets) -> Step:
         ),
     )
     return Step(
-        key="members",
+        key=step_keys.MEMBERS_JOINED,
         title=title,
         explanation=explanation,
         goal=watch_pods(goal, WatchedPods(decision.is_joining)),
@@ -135,7 +136,7 @@ def _make_guard_off_step(decision: RestoreTargets) -> Step:
     It does not prompt, because the restore was already confirmed.
     """
     follow_up = (
-        "Turn it on when all hosts are rebuilt."
+        "Turn it on when all hosts are back."
         if decision.powered_off_others
         else "A later step turns it on again."
     )
@@ -166,11 +167,11 @@ def _check_all_vote(context: StepContext) -> CheckResult:
 
 @deferred
 def _check_guard_stays_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Pass if the quorum guard must stay off, because a host that is off has yet to be rebuilt."""
+    """Pass if the quorum guard must stay off, because a host that was off has yet to join."""
     if not decision.powered_off_others or _check_all_vote()(context).allowed:
-        return CheckResult(False, "No host is left to be rebuilt.")
+        return CheckResult(False, "No host is missing.")
     hosts = join_with_and([node.host for node in decision.powered_off_others])
-    return CheckResult(True, f"it stays off so that the operator can add {hosts} after the rebuild.")
+    return CheckResult(True, f"it stays off so that the operator can add {hosts} later.")
 
 
 def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
@@ -324,9 +325,7 @@ def make_members_joined_check(decision: RestoreTargets) -> Check:
             predicate = (
                 "is a healthy voting member" if len(voter_names) == 1 else "are healthy voting members"
             )
-            powered_off_hosts = join_with_and([node.host for node in decision.powered_off_others])
-            rebuild_advice = f" Rebuild {powered_off_hosts} before it can join." if powered_off_hosts else ""
-            return CheckResult(True, f"{join_with_and(voter_names)} {predicate}.{rebuild_advice}")
+            return CheckResult(True, f"{join_with_and(voter_names)} {predicate}.")
         problems = []
         for name in sorted(expected_names - set(voter_names)):
             member_health = members_by_name.get(name)

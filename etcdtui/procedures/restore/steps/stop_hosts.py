@@ -53,6 +53,10 @@ from etcdtui.text import join_with_and
 # etcd uses its whole grace period, and so does an API server without etcd. The other pods are quicker.
 ESTIMATED_STOP_SECONDS_BY_POD = {"etcd": 35.0, "kube-apiserver": 130.0}
 EMPTY_DATA_DIR_REASON = "A new member must start with an empty data directory."
+_RETURN_FACT = (
+    "If one is on",
+    "until the script, the run stops; after that, it moves the host's old data aside without asking",
+)
 
 
 def make_confirm_off_steps(decision: RestoreTargets) -> tuple[Step, ...]:
@@ -65,16 +69,16 @@ def make_confirm_off_step(*hosts: str) -> Step:
     names = join_with_and(hosts)
     if len(hosts) == 1:
         subject = f"{names} is"
-        prompt = f"Is {names} powered off? Check its console. It must stay off until it is rebuilt."
+        prompt = f"Is {names} powered off? Check its console. It must stay off until the run ends."
     else:
         subject = f"{names} are"
-        prompt = f"Are {names} powered off? Check each console. They must stay off until they are rebuilt."
+        prompt = f"Are {names} powered off? Check each console. They must stay off until the run ends."
     return Step(
         key=step_keys.name_off_confirmation(hosts[0]),
         title=f"Confirm that {subject} off",
         explanation=f"{subject} unreachable. If etcd still ran there, it would form a second cluster.",
         host=hosts[0],
-        gate=Gate(GateKind.PHRASE, f"{subject} off", prompt, action="Confirm"),
+        gate=Gate(GateKind.PHRASE, f"{subject} off", prompt, facts=(_RETURN_FACT,), action="Confirm"),
         skippable=False,
     )
 

@@ -48,6 +48,8 @@ from etcdtui.procedures.restore.earlier_runs import (
     list_related_runs,
     require_undoable_restore,
 )
+from etcdtui.procedures.restore.returning.record import read_records
+from etcdtui.procedures.restore.returning.watch import make_watch, summarize_watch
 from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
 from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.restore.step_order import (
@@ -203,14 +205,17 @@ def _make_undo_parameters(
     context: PlanContext, run: RunRecord, restore: RestoreTargets, earlier_undos: Sequence[RunRecord]
 ) -> UndoParameters:
     """Collect what the undo needs to know from the records of the restore and of its abandoned undos."""
-    script = build_history(run.entries).get_step(step_keys.SCRIPT)
+    history = build_history(run.entries)
+    script = history.get_step(step_keys.SCRIPT)
+    # Moving back covers only the hosts that the restore has stopped.
+    has_cleared_host = any(record.is_moving for record in read_records(restore, history.watched).values())
     script_start_times = [
         entry.at for entry in run.entries if entry.step == step_keys.SCRIPT and entry.kind == "command"
     ]
     undo = UndoParameters(
         stamp=format_name_timestamp(context.now),
         started_at=run.first_started_at,
-        owner=f"its first owner, then {run.who}" if build_history(run.entries).predecessors else str(run.who),
+        owner=f"its first owner, then {run.who}" if history.predecessors else str(run.who),
         locking_run=run.id if run.ending is not Ending.DONE and is_locked_by(context.view, run.id) else "",
         ran=script.has_started,
         was_restore_finished=run.ending is Ending.DONE and not any(map(has_changes_to_undo, earlier_undos)),
@@ -220,7 +225,7 @@ def _make_undo_parameters(
             node.host for node in restore.stopped_nodes if can_move_data_out(context.view, node.host)
         ),
         has_quorum=assess_cluster(context.view).health.quorum.has_majority,
-        failed_before_etcd=script.has_started and not may_have_started_etcd(script),
+        failed_before_etcd=script.has_started and not may_have_started_etcd(script) and not has_cleared_host,
     )
     # With the same paths, this undo finds the files that an abandoned one has moved away.
     for earlier in filter(None, (read_decision(run, UndoDecision) for run in earlier_undos)):
@@ -303,7 +308,8 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         outlook = describe_undo_by_restore(second_restore)
         steps = _make_second_restore_steps(procedure_id, second_restore, outlook)
         restarts = (*summarize_ovn_restart(steps), *summarize_client_restarts(second_restore))
-        summary = (*outlook.summary, *summarize_host_verification(second_restore), *restarts)
+        summary = (*outlook.summary, *summarize_watch(second_restore))
+        summary += (*summarize_host_verification(second_restore), *restarts)
         conditions = tuple(iter_restore_conditions(second_restore, steps))
         reason = "The old data is restored like a backup, so that etcd's revision does not go backwards."
     undo, origin = decision.undo, decision.data_origin
@@ -342,6 +348,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         summary=summary,
         outage=outlook.outage,
         conditions=conditions,
+        watch=make_watch(second_restore) if second_restore else None,
         incomplete=describe_missing_nodes(second_restore) if second_restore else "",
         warning=f"{outlook.warning} {origin.doubt}".strip(),
         works_on_full_disks=second_restore is None,

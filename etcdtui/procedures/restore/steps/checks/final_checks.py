@@ -13,6 +13,7 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.left_out_hosts import advise_switching_on
 from etcdtui.model.cluster.operators.open_items import (
     describe_restore_pod,
     find_restore_pods,
@@ -45,8 +46,9 @@ from etcdtui.procedures.operator.goals import (
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.outage import describe_measured_outage
+from etcdtui.procedures.restore.returning.record import read_records
 from etcdtui.procedures.restore.steps.api_address import list_address_tasks
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
@@ -302,7 +304,10 @@ def _report_watch_risk(context: StepContext, decision: RestoreTargets, *, ends_r
 
 def describe_missing_nodes(decision: RestoreTargets) -> str:
     """Return a clause about the nodes that the cluster lacks at the end, or "" if it lacks none."""
-    count = len(decision.powered_off_others)
+    return _describe_missing(len(decision.powered_off_others))
+
+
+def _describe_missing(count: int) -> str:
     if not count:
         return ""
     verb = "is" if count == 1 else "are"
@@ -314,7 +319,7 @@ def report_remaining_tasks(
 ) -> dict[str, Any]:
     """Return the last step's facts, with the remaining tasks."""
     view = context.view()
-    old_data = join_with_and(_list_old_data_locations(decision))
+    old_data = join_with_and(_list_old_data_locations(decision, context))
     other_tasks = (
         *map(RemainingTask, list_address_tasks(decision, context)),
         *_advise_client_restarts(decision, context),
@@ -322,7 +327,10 @@ def report_remaining_tasks(
         RemainingTask(f"After a few healthy days, delete the old data: {old_data}", is_later=True),
     )
     if rebuild_steps := _list_rebuild_steps(decision, view):
-        return build_task_facts(*rebuild_steps, *other_tasks)
+        missing_count = len(_list_missing_hosts(decision, view))
+        return {INCOMPLETE_FACT: _describe_missing(missing_count)} | build_task_facts(
+            *rebuild_steps, *other_tasks
+        )
     voter_count = assess_cluster(view).health.quorum.voters
     # Before 4.11 the operator records no size, but those releases have no clusters of two.
     is_pair = voter_count == 2 and view.platform.has_etcd_operator is True
@@ -334,7 +342,8 @@ def report_remaining_tasks(
         step = RemainingTask(message, covered_by=(NextStepKind.REPLACE,))
         missing = f"only {voter_count} of {required_count} members vote"
         return {INCOMPLETE_FACT: missing} | build_open_item_facts(view, step, *other_tasks)
-    return build_open_item_facts(view, *other_tasks)
+    facts = build_open_item_facts(view, *other_tasks)
+    return {INCOMPLETE_FACT: ""} | facts if decision.powered_off_others else facts  # they are back
 
 
 def _advise_client_restarts(decision: RestoreTargets, context: StepContext) -> list[RemainingTask]:
@@ -348,13 +357,25 @@ def _advise_client_restarts(decision: RestoreTargets, context: StepContext) -> l
     return [RemainingTask("Restart clients with stale watches:"), *subtasks]
 
 
-def _list_old_data_locations(decision: RestoreTargets) -> list[str]:
+def _list_old_data_locations(decision: RestoreTargets, context: StepContext) -> list[str]:
     """List where the restore keeps each host's old data, as "PATH on HOST"."""
     on_recovery_host = f"{sanitize(decision.safety_copy)} on {decision.recovery.host}"
     on_other_hosts = [
         f"{decision.get_moved_data_path(node)} on {node.host}" for node in decision.reachable_others
     ]
-    return [on_recovery_host, *on_other_hosts]
+    returned = read_records(decision, context.get_watched()).items()
+    on_returned_hosts = [f"{record.moved_to} on {node.host}" for node, record in returned if record.moved_to]
+    return [on_recovery_host, *on_other_hosts, *on_returned_hosts]
+
+
+def _list_missing_hosts(decision: RestoreTargets, view: ClusterView) -> list[ControlPlaneNode]:
+    """List the hosts that were off and have no voter yet."""
+    health = assess_cluster(view).health
+    # Hosts that were rebuilt under other names show up only in the number of voters.
+    if health.level is HealthLevel.HEALTHY and health.quorum.voters > len(decision.others):
+        return []
+    voters = {row.member.name for row in health.members if row.is_voting}
+    return [node for node in decision.powered_off_others if node.node not in voters]
 
 
 def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[RemainingTask]:
@@ -362,24 +383,16 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[Rem
 
     The list is empty if no host was off, or if all are back by now.
     """
-    health = assess_cluster(view).health
-    healthy_members = {
-        member_health.member.name for member_health in health.members if member_health.is_healthy
-    }
-    # Hosts that were rebuilt under other names show up only in the number of voters.
-    all_back = health.level is HealthLevel.HEALTHY and health.quorum.voters > len(decision.others)
-    missing_hosts = [
-        missing_node
-        for missing_node in decision.powered_off_others
-        if missing_node.node not in healthy_members
-    ]
-    if all_back or not missing_hosts:
+    missing_hosts = _list_missing_hosts(decision, view)
+    if not missing_hosts:
         return []
     warnings = [
         describe_restore_pod(node, kind).step.message for node, kind in find_restore_pods(view).items()
     ]
-    hosts = join_with_and([node.host for node in missing_hosts])
-    warnings.append(f"Keep {hosts} off: the old data must not start again.")
+    links = {host.name: host.link for host in view.hosts}
+    if off := [n.host for n in missing_hosts if n.host not in links or links[n.host].problem]:
+        keep_off = f"Keep {join_with_and(off)} off: the old data must not start again."
+        warnings.append(advise_switching_on(view, off) or keep_off)
     replacements = [
         view.hints.advise_node_command(WriteKey.REPLACE, node.node, "replace it", read_only=False)
         for node in missing_hosts
@@ -403,7 +416,7 @@ def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list
     tasks += list_address_tasks(decision, context)
     if restarts := [task.message for task in _advise_client_restarts(decision, context)]:
         tasks += [Advice(f"{watch_risk.summary}: {watch_risk.explanation}.", restarts[0]), *restarts[1:]]
-    old_data_text = ", ".join(_list_old_data_locations(decision))
+    old_data_text = ", ".join(_list_old_data_locations(decision, context))
     tasks.append(
         f"The old data is kept: {old_data_text}. Delete it once the cluster has been healthy for a few days."
     )

@@ -1,0 +1,25 @@
+"""Recognises the members of a cluster that a restore has superseded, by the note in the restored data."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcdtui.model.cluster.member_state import MemberHealth
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
+
+
+def list_former_ids(view: ClusterView) -> dict[int, str]:
+    """Return each noted ID with the host that has the restored data. That host may be down by now."""
+    return {
+        member_id: host.name
+        for host in view.hosts
+        if host.facts.value
+        for member_id in get_seen(host.facts.value.former_members, ())
+    }
+
+
+def list_running_former_members(view: ClusterView, rows: Sequence[MemberHealth]) -> list[MemberHealth]:
+    """Return the listed members that respond, although they belong to the old cluster."""
+    former_ids = list_former_ids(view)
+    return [row for row in rows if row.is_running and row.member.listed and row.member.id in former_ids]

@@ -1,0 +1,117 @@
+"""Both hosts that a restore from the survivor takes to be off are switched on during the run."""
+
+import re
+from base64 import b64encode
+from contextlib import ExitStack
+from functools import partial
+
+import pytest
+
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.procedures.engine.events import Notice
+from etcdtui.procedures.engine.session import Intervals
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.rig import nodes
+from tests.rig.administrator import Administrator, PrintedRun
+from tests.rig.driving import monitor_rig, wait_until
+from tests.rig.layout import NODES
+from tests.rig.openshift import request_json
+from tests.rig.orders import read_keys_of_three_members, write_key
+from tests.rig.writers import Writer
+
+pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
+
+SURVIVOR, *OLD_HOSTS = NODES
+
+
+class RunThatStopsAtRefusals(PrintedRun):
+    """The user does what a refusal says, instead of trying again."""
+
+    def _emit(self, event):
+        if getattr(event, "state", None) is StepState.FAILED and UserChoice.STOP in event.choices:
+            self.tries = float("inf")
+        super()._emit(event)
+
+
+def encode_key(name):
+    return b64encode(f"/orders/{name}".encode()).decode()
+
+
+def put_key(node, name):
+    return request_json(f"{node.client_url}/v3/kv/put", {"key": encode_key(name)})
+
+
+@pytest.fixture
+def user(tmp_path):
+    """Clients write to every member throughout. ``user.written`` gives the keys that were acknowledged."""
+    with monitor_rig("ssh", tmp_path) as monitor, ExitStack() as stack:
+        monitor.cluster.start_diagnosing()
+        administrator = Administrator(monitor)
+        writers = {node: stack.enter_context(Writer(partial(put_key, node))) for node in NODES}
+        wait_until(write_key)
+        for node in OLD_HOSTS:
+            nodes.power_off(node)
+        monitor.wait_until(
+            lambda observed: assess_cluster(observed.view).health.level is HealthLevel.NO_QUORUM
+        )
+        for writer in writers.values():
+            writer.acknowledged_at.clear()  # the plan states the loss of the last writes before the outage
+        administrator.list_written = lambda *hosts: {
+            encode_key(name) for host in hosts for name in list(writers[host].acknowledged_at)
+        }
+        yield administrator
+
+
+def restore(user, step, state, *, waits_for):
+    """Switch the hosts on at that step, and hold it up until the run has said ``waits_for`` of them."""
+
+    def switch_on():
+        for node in OLD_HOSTS:
+            nodes.power_on(node)
+        wait_until(
+            lambda: any(re.search(waits_for, e.message) for e in list(run.events) if isinstance(e, Notice))
+        )
+
+    plan = user.operations.plan(QuorumRequest(user.operations.survey_for_restore()))
+    journal = Journal(user.monitor.state / "journal")
+    run = RunThatStopsAtRefusals(user.monitor, plan, journal, {(step, state): switch_on}, Intervals())
+    finished = run.run()
+    print(finished.ending, finished.message)
+    return plan, finished
+
+
+def test_hosts_that_return_before_the_script_stop_the_run_and_no_write_is_lost(user):
+    plan, finished = restore(
+        user, step_keys.PODS_STOPPED, StepState.DONE, waits_for="The old cluster.*master-1 and master-2"
+    )
+    assert finished.ending is Ending.STOPPED and "running again on master-1 and master-2" in finished.message
+    wait_until(lambda: user.list_written(*OLD_HOSTS))
+    user.operations.abandon(user.operations.get_interruption(plan.id), "the hosts are back")
+
+    def find_repair():
+        steps = assess_cluster(user.monitor.observe().view).next_steps
+        return steps and steps[0].kind is NextStepKind.REPAIR and steps[0]
+
+    user.run(RepairRequest(wait_until(find_repair).member_id))
+    written = user.list_written(*NODES)
+    assert written <= read_keys_of_three_members()
+
+
+@pytest.mark.parametrize(
+    ("step", "state"),
+    [(step_keys.STOP_RESTORE_POD, StepState.RUNNING), ("redeploy etcd", StepState.RUNNING)],
+    ids=["second outage", "rollout"],
+)
+def test_hosts_that_return_after_the_script_join_and_the_old_cluster_accepts_nothing(user, step, state):
+    _, finished = restore(user, step, state, waits_for="master-1 and master-2.*moved aside")
+    assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), finished.message
+    written = user.list_written(*NODES)
+    lost = written - read_keys_of_three_members()
+    print(f"Lost {len(lost)} of {len(written)} acknowledged writes.")
+    assert not lost or "The old cluster" in finished.message
