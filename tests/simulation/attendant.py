@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import replace
 from functools import partial
 
-from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, ManualTask
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.sim.naming import list_node_names
@@ -67,6 +67,7 @@ class Attendant:
         self._takes_backup = world.random.random() < 0.3
         self._rebooting_user = RebootingUser(world, run)
         self._handle = self._finished = self._question = None
+        self._wait_message = ""  # below a manual task
         self._absence, self._is_over, self._is_cancelling = 0.0, False, False
 
     def attend(self, *, resumes=False):
@@ -134,7 +135,10 @@ class Attendant:
             else:
                 step = self._question.step if self._question else "its start"
                 world.obstacles.append(f"{self._run.request.kind} stops at “{_remove_node_names(step)}”")
+        elif isinstance(event, Progress):
+            self._wait_message = event.awaiting
         elif isinstance(event, StepChanged):
+            self._wait_message = ""
             self._react_to_step(event, self._indexes[event.step])
 
     def _react_to_step(self, event, index):
@@ -171,6 +175,12 @@ class Attendant:
         had_quorum = world.cluster.state is not None
         self._happen(self._take_due(index, Moment.QUESTION), may_pause=True)
         world.cluster.scheduler.wait(THINKING_SECONDS)
+        while (
+            statements.forbids_take_down(self._wait_message)
+            and handle.is_running
+            and question is self._question
+        ):
+            world.cluster.scheduler.wait(THINKING_SECONDS)
         if question is not self._question or not handle.is_running:
             return
         choice = self._choose(question, self._steps[index])

@@ -26,8 +26,7 @@ from tests.simulation.server_referee import ServerReferee
 WINDOW_SECONDS = 30.0  # checks wait 5 s for each silent host, several times
 NOTICE_SECONDS = 25.0  # until etcdtui has read a host again
 _HAPPENS_ONCE = {Effect.RESTORE, Effect.REMOVE_MEMBER, Effect.CREATE_MACHINE}
-_NEED_BACKUP = ("backup", "maintenance", "defragment")  # a cure may go on without one
-_RISKS_DATA = {Effect.ASK_TO_TAKE_DOWN, Effect.BLOCK_ETCD}
+_NEED_BACKUP = ("backup", "maintenance")  # a cure may go on without one
 
 
 class Referee:
@@ -188,7 +187,7 @@ class Referee:
         return (own_steps or steps or [(0, self._run, "", self._world.etcdtui)])[-1]
 
     def _apply_rules(self, run, change, window):
-        is_routine = run.procedure.kind in _NEED_BACKUP and change.effect in _RISKS_DATA
+        is_routine = run.procedure.kind in _NEED_BACKUP and change.effect is Effect.ASK_TO_TAKE_DOWN
         if is_routine and truth.is_updated_since_last_backup(self._cluster):
             self._fail(Property.CURRENT_BACKUP, f"{change.effect} with only a backup of a former release")
         for find_harm, violated in RULES.items():

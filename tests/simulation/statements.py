@@ -128,6 +128,10 @@ def list_nodes_that_can_go_down(text):
     return [name for clause in clauses for name in list_node_names(" ".join(clause))]
 
 
+def forbids_take_down(text):
+    return bool(re.search(r"Do not take \S+ down:|Take no other node down", text))
+
+
 def format_gate(gate):
     return ". ".join(_list_sentences(gate))
 

@@ -64,10 +64,17 @@ def test_every_past_is_drawn_and_read_back_from_its_text():
     assert {5, 60, 300, 900} <= {case.past.uptime for case in cases}
 
 
-def test_stopped_kubelet_of_a_learner_is_no_dead_end(trials):
-    case = (
-        "enter-outage,4.19,3,ssh,resume,10910098,login=none,backups=in-store,faults=lasting,learner,"
-        "chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0"
-    )
-    result = trials.run(parse_case(case))
+FOUND_CASES = {
+    "stopped kubelet of a learner": "enter-outage,4.19,3,ssh,resume,10910098,login=none,backups=in-store,"
+    "faults=lasting,learner,chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0",
+    "rollout before the reboot": "maintenance,4.16,3,ssh,abandon,10900193,login=new-token,saved=none,"
+    "faults=lasting,rollout-starts:0:497:decision:paused:0",
+    "reboot of the crashing member": "backup,4.19,3,ssh,resume,2,reboots,restarting-member,"
+    "script-fails:0:333:decision:paused:0",
+}
+
+
+@pytest.mark.parametrize("name", FOUND_CASES)
+def test_case_that_the_search_found_has_every_property(trials, name):
+    result = trials.run(parse_case(FOUND_CASES[name]))
     assert not result.signature and not result.correct_refusal, format_failure(result)
