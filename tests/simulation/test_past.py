@@ -69,6 +69,8 @@ FOUND_CASES = {
     "faults=lasting,learner,chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0",
     "rollout before the reboot": "maintenance,4.16,3,ssh,abandon,10900193,login=new-token,saved=none,"
     "faults=lasting,rollout-starts:0:497:decision:paused:0",
+    "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"
+    "saved=none,faults=lasting,leaves=unattended,at=958,hours=72,returns=colleague,lagging,booted,no-backup",
     "reboot of the crashing member": "backup,4.19,3,ssh,resume,2,reboots,restarting-member,"
     "script-fails:0:333:decision:paused:0",
 }

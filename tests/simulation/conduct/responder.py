@@ -89,6 +89,8 @@ class Responder:
         if step is None:
             return False
         world.log(f"advice: {step.kind} {step.problem}: {step.message}")
+        if is_about_run(step) and step.kind is NextStepKind.MANUAL:
+            step = step.fallback or step  # this user cannot fix a pod from its log
         if not is_about_run(step):
             take_cure(world, view, step)
         elif self._conduct.returns is Person.OWNER and self._owner.is_run_alive:
