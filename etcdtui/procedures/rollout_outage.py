@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from etcdtui.model.advice.outage import Outage, estimate_rollout_outage
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import is_absent
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
 
@@ -15,4 +16,4 @@ def add_rollout_outage(procedure: Procedure, view: ClusterView) -> Procedure:
         return procedure
     # Work without the lock, as on backups, starts no member.
     outage = estimate_rollout_outage(view, may_regain_quorum=get_kind(procedure.kind).needs_locks)
-    return procedure if outage is None else replace(procedure, outage=outage)
+    return procedure if is_absent(outage) else replace(procedure, outage=outage)

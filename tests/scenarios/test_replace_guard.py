@@ -6,11 +6,12 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.cli.runs.plan_text import outage_to_json
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_store import ETCDS, NODES, SECRETS
-from etcdtui.model.advice.outage import OUTAGE_PHRASE
+from etcdtui.model.advice.outage import OUTAGE_PHRASE, estimate_rollout_outage
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import list_open_items, warn_of_node_deletion
 from etcdtui.model.cluster.operators.quorum_guard import (
@@ -21,12 +22,14 @@ from etcdtui.model.cluster.operators.quorum_guard import (
 )
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.operators import build_redeployment_patch
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
+from etcdtui.procedures.replace.outage import find_unread_fact
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.api import CLUSTER_VERSIONS
@@ -408,3 +411,47 @@ def test_run_and_status_agree_on_whether_the_guard_blocks_the_successor(simulate
     etcdtui.resume(etcdtui.prepared, user)
     assert [node and node.name for node in blocked] == ["masternode4"]
     assert_complete(cluster)
+
+
+def withhold(etcdtui, part):
+    read_view = etcdtui.monitor.view
+    etcdtui.monitor.view = lambda: without_parts(read_view(), part, reason=UnknownReason.FAILED)
+
+
+@CI
+def test_replacement_does_not_promise_no_outage_while_the_operator_is_not_read(simulate):
+    cluster, etcdtui = simulate(lose_host_in_rollout, machines="none")
+    withhold(etcdtui, ApiPart.ETCD_OPERATOR)
+    plan = etcdtui.plan(REQUEST)
+    assert dict(plan.summary_with_outage)["Outage"] == "unknown without the etcd operator's status"
+    assert outage_to_json(plan)["expected"] is None and outage_to_json(plan)["seconds"] is None
+    assert etcdtui.run(plan, make_user()).ending is Ending.STOPPED and not list_cluster_changes(cluster)
+
+
+@CI
+def test_forecast_of_a_replacement_needs_the_nodes_too(simulate):
+    etcdtui = simulate(planned(OFF))[1]
+    view, decisions = etcdtui.wait(10), etcdtui.prepared.decision.members
+    assert find_unread_fact(view, decisions) is None
+    assert find_unread_fact(without_parts(view, ApiPart.NODES), decisions).subject == ApiPart.NODES.subject
+
+
+@CI
+def test_repair_without_the_api_still_runs_and_leaves_the_outage_open(simulate):
+    cluster, etcdtui = simulate()
+    inject(cluster, "stopped", NODE_3)
+    withhold(etcdtui, ApiPart.ETCD_OPERATOR)
+    plan = etcdtui.plan(RepairRequest(0xA3))
+    assert (
+        isinstance(plan.outage, Unknown) and "etcd operator's status" in dict(plan.unread_summary)["Not read"]
+    )
+    etcdtui.complete(plan)
+    assert NODE_3 in cluster.voting_hosts
+    assert etcdtui.plan(BackupRequest()).outage is None, "three voters can spare one for a rollout"
+
+
+@CI
+def test_plain_etcd_without_an_api_expects_no_rollout(simulate):
+    cluster, etcdtui = simulate(has_operator=False, api=False)
+    inject(cluster, "stopped", NODE_3)
+    assert estimate_rollout_outage(etcdtui.wait(30), may_regain_quorum=True) is None

@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from etcdtui.lab.object_store import NODES
+from etcdtui.model.advice.outage import Outage
 from tests.sim.outages import OutageRecorder, Service
 from tests.simulation import truth
 from tests.simulation.properties import Property, Violation
@@ -88,7 +89,8 @@ class OutageReferee:
 
     def note_colleagues_change(self, procedure, change, before):
         """A second etcdtui answers for its own plan."""
-        if change.effect in DISRUPTS and (procedure.outage or not before.needs_vote_of(change.host)):
+        is_announced = isinstance(procedure.outage, Outage)
+        if change.effect in DISRUPTS and (is_announced or not before.needs_vote_of(change.host)):
             self._hit_at[self._cluster.hosts[change.host]] = self._cluster.now
 
     @contextmanager
@@ -133,7 +135,7 @@ class OutageReferee:
         outage, seconds = run.procedure.outage, sum(self.recorder.list_seconds(since=run.started_at))
         self._world.log(f"the API was down for {seconds:.0f} s")
         if (
-            outage
+            isinstance(outage, Outage)
             and outage.seconds is not None
             and seconds > LENGTH_FACTOR * outage.seconds + LENGTH_MARGIN_SECONDS
         ):

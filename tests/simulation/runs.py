@@ -3,7 +3,7 @@
 from enum import Enum, auto
 
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.model.advice.outage import OUTAGE_PHRASE
+from etcdtui.model.advice.outage import OUTAGE_PHRASE, Outage
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -64,7 +64,7 @@ class Run:
         self.is_old_server_vouched_for = self.has_accepted_update = self.has_skipped = False
         self.sole_backups, self.typed_count = set(), 0
         self.has_accepted_log_loss = self.has_accepted_backup_loss = False
-        self.announces_outage = procedure.outage is not None
+        self.announces_outage = isinstance(procedure.outage, Outage)  # an unknown one excuses nothing
         # What it has done
         self.started_at, self.holds_pool = None, False
         self.has_begun = False  # it has asked a question, or changed something

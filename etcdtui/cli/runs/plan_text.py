@@ -6,6 +6,7 @@ import json
 from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
+from etcdtui.model.sources.unknown import Unknown, is_absent
 from etcdtui.terminal_output import ColouredText, Tone, apply_colours, wrap_for_terminal
 from etcdtui.text import sanitize
 
@@ -59,6 +60,8 @@ def outage_to_json(procedure: Procedure) -> dict[str, object]:
     from etcdtui.model.advice.outage import describe_outage
 
     outage = procedure.outage
+    if isinstance(outage, Unknown):
+        return {"expected": None, "seconds": None, "sentence": describe_outage(outage)}
     seconds = outage.seconds if outage else 0
     return {
         "expected": outage is not None,
@@ -74,7 +77,7 @@ def make_plan_event(procedure: Procedure) -> dict[str, object]:
         {"step": step.key, "title": step.title, "host": step.host, "command": list(step.argv)}
         for step in procedure.steps
     ]
-    summary = procedure.summary_with_outage if procedure.outage else procedure.summary
+    summary = procedure.summary if is_absent(procedure.outage) else procedure.summary_with_outage
     return {
         "event": "plan",
         "title": procedure.title,

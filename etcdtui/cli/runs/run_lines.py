@@ -10,7 +10,7 @@ import shlex
 from typing import TextIO
 
 from etcdtui.advice_text import Advice, ShellCommand, list_parts
-from etcdtui.model.advice.outage import describe_outage
+from etcdtui.model.advice.outage import Outage, describe_outage
 from etcdtui.procedures.engine.events import Event, Finished, Notice, Output, Progress, StepChanged
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.item_groups import ItemGroup
@@ -60,7 +60,7 @@ class RunPrinter:
     def show_warnings(self) -> None:
         """Print the plan's warnings, which the user would otherwise miss with ``--yes``."""
         cautions = [text for label, text in self._procedure.summary if label in ("Warning", "Caution")]
-        if outage := self._procedure.outage:
+        if isinstance(outage := self._procedure.outage, Outage):
             cautions.append(f"Expect an outage of {describe_outage(outage)}.")
         for warning in filter(None, (self._procedure.warning, *cautions)):
             self._print_line(_WARNING_STATUS, warning)

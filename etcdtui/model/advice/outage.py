@@ -6,7 +6,9 @@ from dataclasses import dataclass
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown
 
 OUTAGE_LABEL = "Outage"
 OUTAGE_PHRASE = "accept outage"  # typed for an outage that a plan cannot avoid
@@ -27,7 +29,9 @@ class Outage:
     stops_etcd: bool = True
 
 
-def describe_outage(outage: Outage | None) -> str:
+def describe_outage(outage: Outage | Unknown | None) -> str:
+    if isinstance(outage, Unknown):
+        return f"unknown without {outage.subject}"
     if outage is None:
         return "none expected"
     subject = "etcd and the API" if outage.stops_etcd else "the API"
@@ -38,15 +42,19 @@ def describe_outage(outage: Outage | None) -> str:
     return f"{subject}, for about {length} {outage.when}"
 
 
-def estimate_rollout_outage(view: ClusterView, *, may_regain_quorum: bool) -> Outage | None:
+def estimate_rollout_outage(view: ClusterView, *, may_regain_quorum: bool) -> Outage | Unknown | None:
     """Return the outage from a rollout that has reached voters which quorum needs, whatever a plan does."""
     health, operator = assess_cluster(view).health, view.platform.seen_etcd_operator
-    has_operator = view.last_platform.has_etcd_operator is not False
+    has_operator = view.last_platform.has_etcd_operator
+    if has_operator is False or not (view.api_configured or shows_etcd_operator(view)):
+        return None
     lacks_one_of_two = health.level is HealthLevel.NO_QUORUM and health.quorum.voters == 2
-    if lacks_one_of_two and has_operator and may_regain_quorum:
+    if lacks_one_of_two and may_regain_quorum:
         return Outage(2 * RESTART_OUTAGE_SECONDS, "more after quorum is back, if a rollout is open")
     if not health.quorum.has_majority or health.quorum.fault_tolerance:
         return None
+    if isinstance(status := view.platform.etcd_operator, Unknown):
+        return status
     voting_names = {row.member.name for row in health.members if row.is_voting}
     next_nodes = {operator.installing_node} if operator.installing_node else set(operator.nodes_behind)
     if not next_nodes or not next_nodes <= voting_names:

@@ -22,7 +22,7 @@ from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.unread_sources import SourceKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.poll_scope import PollScope
-from etcdtui.model.sources.unknown import describe_unknown
+from etcdtui.model.sources.unknown import Unknown, describe_unknown
 from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.permissions import Permission, list_write_permissions
@@ -550,7 +550,7 @@ class Procedure:
     steps: tuple[Step, ...]
     reasons: tuple[str, ...] = ()  # why this host and method were chosen; shown in the details
     summary: LabelledLines = ()  # the decisive facts, at most five lines above the steps
-    outage: Outage | None = None  # None if etcd and the API keep working
+    outage: Outage | Unknown | None = None  # None if etcd and the API are expected to keep working
     conditions: tuple[Condition, ...] = field(default=(), compare=False)  # besides the lock
     watch: Watch | None = field(default=None, compare=False)
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked

@@ -17,7 +17,7 @@ from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.operators.pool_updates import list_updating_voters
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.sources.unknown import get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
 from etcdtui.openshift.machine_placement import has_static_address
 from etcdtui.openshift.releases import get_release_features
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, Replacement
@@ -78,6 +78,15 @@ def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> 
             return Forecast(Outage(REBOOT_OUTAGE_SECONDS, f"if the update has already drained {names}"))
         return Forecast(_estimate_reboot(names))
     return None
+
+
+def find_unread_fact(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> Unknown | None:
+    """Return what was not read, and could show an outage where ``forecast_outage`` has found none."""
+    first, facts = decisions[0], view.platform
+    if not first.platform.operator or first.is_exchange or has_spare_vote(decisions):
+        return None
+    is_due = is_rollout_due(view) if facts.seen_etcd_operator.quorum_guard_off else False
+    return next(iter(list_unknown(facts.etcd_operator, facts.nodes, is_due)), None)
 
 
 def _name_updating_voters(view: ClusterView) -> str:

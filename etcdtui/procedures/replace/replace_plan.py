@@ -24,6 +24,7 @@ from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.obstacles.membership_rules import find_addition_blocker
+from etcdtui.model.sources.unknown import is_absent
 from etcdtui.openshift.bare_metal.fields import is_same_bmc
 from etcdtui.openshift.json_values import text_at
 from etcdtui.openshift.operators import list_node_secret_names
@@ -53,7 +54,12 @@ from etcdtui.procedures.replace.decision import (
 )
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.procedures.replace.member_decision import build_decision
-from etcdtui.procedures.replace.outage import forecast_outage, get_planned_outage, should_keep_node
+from etcdtui.procedures.replace.outage import (
+    find_unread_fact,
+    forecast_outage,
+    get_planned_outage,
+    should_keep_node,
+)
 from etcdtui.procedures.replace.reasons import (
     build_summary,
     describe_possible_successor,
@@ -183,6 +189,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         warning=" ".join(filter(None, warnings)),
         alternative_command=judgement.better_command,
         summary=build_summary(view, replacement),
+        outage=find_unread_fact(view, decisions) if is_absent(procedure.outage) else procedure.outage,
     )
 
 
