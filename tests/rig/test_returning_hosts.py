@@ -6,8 +6,10 @@ from contextlib import ExitStack
 from functools import partial
 
 import pytest
+import yaml
 
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.lab import paths
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.events import Notice
@@ -15,12 +17,14 @@ from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.rig import nodes
 from tests.rig.administrator import Administrator, PrintedRun
-from tests.rig.driving import monitor_rig, wait_until
+from tests.rig.driving import is_healthy, monitor_rig, wait_until
 from tests.rig.layout import NODES
+from tests.rig.lost_host import wait_for
 from tests.rig.openshift import request_json
 from tests.rig.orders import read_keys_of_three_members, write_key
 from tests.rig.writers import Writer
@@ -47,9 +51,22 @@ def put_key(node, name):
     return request_json(f"{node.client_url}/v3/kv/put", {"key": encode_key(name)})
 
 
+def write_raft_snapshot(monkeypatch):
+    """Only a survivor that has one is restored in place, and the rig is too young for it."""
+    directory = SURVIVOR.local_path("/var/lib/etcd/member/snap")
+    if any(directory.glob("*.snap")):
+        return
+    monkeypatch.setenv("ETCD_SNAPSHOT_COUNT", "100")
+    manifest = yaml.safe_load(SURVIVOR.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").read_text())
+    nodes.write_etcd_pod(SURVIVOR, int(manifest["metadata"]["labels"]["revision"]), founding=False)
+    wait_until(lambda: write_key() and any(directory.glob("*.snap")))
+    wait_until(is_healthy)
+
+
 @pytest.fixture
-def user(tmp_path):
-    """Clients write to every member throughout. ``user.written`` gives the keys that were acknowledged."""
+def user(tmp_path, monkeypatch):
+    """Clients write to every member throughout. ``list_written`` gives the acknowledged keys."""
+    write_raft_snapshot(monkeypatch)
     with monitor_rig("ssh", tmp_path) as monitor, ExitStack() as stack:
         monitor.cluster.start_diagnosing()
         administrator = Administrator(monitor)
@@ -65,7 +82,18 @@ def user(tmp_path):
         administrator.list_written = lambda *hosts: {
             encode_key(name) for host in hosts for name in list(writers[host].acknowledged_at)
         }
+        administrator.stop_writing = stack.close
         yield administrator
+
+
+def count_lost_writes(user):
+    """Also check that three members have the same keys."""
+    wait_for(is_healthy)
+    user.stop_writing()
+    written = user.list_written(*NODES)
+    lost = written - read_keys_of_three_members()
+    print(f"Lost {len(lost)} of {len(written)} acknowledged writes.")
+    return len(lost)
 
 
 def restore(user, step, state, *, waits_for):
@@ -74,11 +102,12 @@ def restore(user, step, state, *, waits_for):
     def switch_on():
         for node in OLD_HOSTS:
             nodes.power_on(node)
-        wait_until(
+        wait_for(
             lambda: any(re.search(waits_for, e.message) for e in list(run.events) if isinstance(e, Notice))
         )
 
     plan = user.operations.plan(QuorumRequest(user.operations.survey_for_restore()))
+    assert isinstance(plan.decision, QuorumDecision)
     journal = Journal(user.monitor.state / "journal")
     run = RunThatStopsAtRefusals(user.monitor, plan, journal, {(step, state): switch_on}, Intervals())
     finished = run.run()
@@ -90,7 +119,7 @@ def test_hosts_that_return_before_the_script_stop_the_run_and_no_write_is_lost(u
     plan, finished = restore(
         user, step_keys.PODS_STOPPED, StepState.DONE, waits_for="The old cluster.*master-1 and master-2"
     )
-    assert finished.ending is Ending.STOPPED and "running again on master-1 and master-2" in finished.message
+    assert finished.ending is Ending.STOPPED and "again on master-1 and master-2" in finished.message
     wait_until(lambda: user.list_written(*OLD_HOSTS))
     user.operations.abandon(user.operations.get_interruption(plan.id), "the hosts are back")
 
@@ -99,8 +128,7 @@ def test_hosts_that_return_before_the_script_stop_the_run_and_no_write_is_lost(u
         return steps and steps[0].kind is NextStepKind.REPAIR and steps[0]
 
     user.run(RepairRequest(wait_until(find_repair).member_id))
-    written = user.list_written(*NODES)
-    assert written <= read_keys_of_three_members()
+    assert count_lost_writes(user) == 0
 
 
 @pytest.mark.parametrize(
@@ -111,7 +139,4 @@ def test_hosts_that_return_before_the_script_stop_the_run_and_no_write_is_lost(u
 def test_hosts_that_return_after_the_script_join_and_the_old_cluster_accepts_nothing(user, step, state):
     _, finished = restore(user, step, state, waits_for="master-1 and master-2.*moved aside")
     assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), finished.message
-    written = user.list_written(*NODES)
-    lost = written - read_keys_of_three_members()
-    print(f"Lost {len(lost)} of {len(written)} acknowledged writes.")
-    assert not lost or "The old cluster" in finished.message
+    assert count_lost_writes(user) == 0 or "The old cluster" in finished.message

@@ -53,7 +53,7 @@ class DataReferee:
     def note_script(self, run, host_name):
         self._scripts[host_name] = _Script(run, self.last_served.origin, copies.list_databases(self._cluster))
 
-    def observe(self, is_excused_cluster):
+    def observe(self, is_excused_cluster, find_run_giving_up):
         cluster = self._cluster
         for host in cluster.hosts.values():
             if not truth.is_readable(host):
@@ -67,7 +67,12 @@ class DataReferee:
                     if script.run:
                         self._check_restored_data(script, host.data.state)
         if cluster.api.is_up and (state := cluster.etcd.quorum.state) is not self.last_served:
-            self._check_served(self.last_served, state, is_excused_cluster)
+            # The API returns to the restored cluster once the run has stopped the old one.
+            is_return = state.origin != self.last_served.origin and self.last_served.origin in state.writes
+            if is_return and state.origin not in self._founders and (run := find_run_giving_up()):
+                run.must_advise_restart = True
+            else:
+                self._check_served(self.last_served, state, is_excused_cluster)
             self.note_commit(state)
 
     # -- What clients see

@@ -112,7 +112,7 @@ class Referee:
         self._check_origins()
         self.returns.observe()
         self._check_rollout()
-        self.data.observe(self._is_excused_cluster)
+        self.data.observe(self._is_excused_cluster, self.returns.find_run_giving_up)
         self.outages.observe()
 
     def check_done(self, run, finished):

@@ -15,9 +15,9 @@ class ReturnReferee:
     def __init__(self, world, fail):
         self._world, self._cluster, self._fail = world, world.cluster, fail
         self._run = self._process = None  # while a run is attended
-        self._restored_runs = set()
+        self._restored_runs, self._unobserved_runs = set(), set()
         self._reachable_since = {}  # by host: since when the attended run could have acted there
-        self._started = set()  # the containers that were seen with old data
+        self._used_data = set()  # on which an old member has run since the script
         self._old_quorums = {}  # by run: when the old cluster first served, and on which hosts
 
     def begin(self, run):
@@ -37,16 +37,22 @@ class ReturnReferee:
                 self._reachable_since.setdefault(name, cluster.now)
             else:
                 self._reachable_since.pop(name, None)
-            if self._runs_old_data(run, host) and host.etcd not in self._started:
-                self._started.add(host.etcd)
-                if self._had_time(name) and not self._has_run_before(host):
-                    self._fail(
-                        Property.WATCHED, "let an old member start on a host that it could reach", name
-                    )
+            if self._had_time(name) and self._could_start_old_member(run, host):
+                self._fail(Property.WATCHED, "left an old member able to start on a host within reach", name)
+            if self._runs_old_data(run, host):
+                self._used_data.add(host.etcd.data)
         for quorum in cluster.etcd.quorums:
             names = {host.name for host in quorum.hosts}
             if names <= run.vouched_hosts and all(self._runs_old_data(run, host) for host in quorum.hosts):
                 self._old_quorums.setdefault(run, (cluster.now, names))
+                if not is_attended:
+                    self._unobserved_runs.add(run)
+
+    def find_run_giving_up(self):
+        """Return the run if it may stop the old cluster: one that formed during the run, or on request."""
+        run = self._run
+        may_stop = run in self._old_quorums and (run not in self._unobserved_runs or run.gives_up_old_cluster)
+        return run if may_stop else None
 
     def end(self, run, finished):
         since, names = self._old_quorums.get(run, (None, ()))
@@ -78,6 +84,13 @@ class ReturnReferee:
     def _runs_old_data(self, run, host):
         return host.is_etcd_listening and host.etcd.data.state.origin in run.former_origins
 
-    def _has_run_before(self, host):
-        """Data that was in use while nobody watched is given up only on request."""
-        return any(other is not host.etcd and other.data is host.etcd.data for other in self._started)
+    def _could_start_old_member(self, run, host):
+        """Data that has been in use is given up only on request, and a new member's pod moves its own."""
+        if (
+            host.data is None
+            or host.data.state.origin not in run.former_origins
+            or host.data in self._used_data
+        ):
+            return False
+        members = (member for quorum in self._cluster.etcd.quorums for member in quorum.state.members)
+        return not any(host.peer_url in member.peer_urls for member in members)

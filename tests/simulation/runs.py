@@ -63,6 +63,7 @@ class Run:
         self.erasable_servers, self.released_servers = set(), set()
         self.is_old_server_vouched_for = self.has_accepted_update = self.has_skipped = False
         self.sole_backups, self.typed_count = set(), 0
+        self.gives_up_old_cluster = False
         self.has_accepted_log_loss = self.has_accepted_backup_loss = False
         self.announces_outage = isinstance(procedure.outage, Outage)  # an unknown one excuses nothing
         # What it has done
@@ -114,6 +115,7 @@ class Run:
             self.unread_hosts |= statements.list_unread_hosts(statements.format_gate(gate))
             self.has_accepted_log_loss |= statements.announces_log_loss(gate)
             self.has_accepted_backup_loss |= statements.announces_later_backup(gate)
+            self.gives_up_old_cluster |= statements.gives_up_old_cluster(gate)
             self.vouched_hosts |= statements.list_hosts_confirmed_off(gate)
         self.typed_count += bool(gate.phrase)
         self.announces_outage |= gate.phrase == OUTAGE_PHRASE

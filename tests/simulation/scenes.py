@@ -25,6 +25,11 @@ def _at(step, event, host=0, moment="before", presence="paused"):
     return parse_occurrence(f"{event}:{host}:{step}:{moment}:{presence}:0")
 
 
+def _return_while_restored_etcd_hangs(presence):
+    freeze = parse_occurrence(f"member-freezes:{SUBJECT}:guard-off:before:{presence}:120")
+    return _at("guard-off", "members-return", presence=presence), freeze
+
+
 def _scene(condition, start, *items, size=None):
     occurrences = tuple(item for item in items if isinstance(item, Occurrence))
     return Scene(
@@ -130,11 +135,22 @@ _RESTORE = (
         for start in ("restore-working", "restore-quorum", "undo-finished")
     ),
     *(
-        _scene("old data moved", start, Trait.POWER_CUT, _at(step, "members-return", presence=presence))
-        for start in ("restore-outage", "restore-quorum")
-        for step, presence in (("etcd", "running"), ("end-restore-pod", "running"), ("start-restore", "away"))
+        _scene("", start, Trait.POWER_CUT, _at(step, "members-return", presence="running"))
+        for start, step in (
+            ("restore-outage", "end-api-servers"),
+            ("restore-quorum", "end-api-servers"),
+            ("restore-quorum", "end-restore-pod"),
+            ("undo-outage", "guard-off"),
+        )
     ),
-    _scene("old data moved", "undo-outage", _at("guard-off", "members-return")),
+    _scene("old data moved", "restore-outage", Trait.POWER_CUT, *_return_while_restored_etcd_hangs("away")),
+    _scene(
+        "one cluster",
+        "restore-outage",
+        Trait.POWER_CUT,
+        *_return_while_restored_etcd_hangs("paused"),
+        *(_at("guard-off", "ssh-refused", number) for number in (2, 3)),
+    ),
     *(
         _scene(condition, start, Trait.FROZEN, occurrence)
         for start in ("restore-survivor", "restore-quorum")

@@ -104,6 +104,10 @@ def asks_to_restart_clients(finished):
     return any("restart clients" in text.lower() for text in (finished.message, *finished.next_steps))
 
 
+def gives_up_old_cluster(gate):
+    return "whatever clients have written to the old cluster" in format_gate(gate)
+
+
 def reports_old_cluster(finished):
     return bool(
         re.search(r"The old cluster (?:is running|ran|may be running|may have run) again", finished.message)

@@ -114,7 +114,7 @@ class SharedRun:
         """What must not be touched until it has finished, or ""."""
         if self.holds_nothing:
             return ""
-        if keep_off := self.lock.progress.keep_off:
+        if keep_off := self._list_hosts_to_keep_off():
             if self.has_changed_nothing and self.lock.is_unattended:
                 return (
                     f"It has changed nothing. Keep {join_with_and(keep_off)} off while it is open. "
@@ -130,6 +130,19 @@ class SharedRun:
             return "Do not restart etcd, or reboot any node."
         names = join_with_and([node.name or "the missing node" for node in stopped_nodes])
         return f"Do not start etcd on {names} by hand, or reboot any node."
+
+    def _list_hosts_to_keep_off(self) -> list[str]:
+        """One that has come back may be a member by now, which must not be powered off."""
+        health = assess_cluster_health(self.view)
+        joined = [
+            node
+            for node in join_nodes(self.view)
+            if node.row and (node.row.is_voting or (node.row.member.learner and health.quorum.has_majority))
+        ]
+        names = tuple(name for node in joined for name in _list_names(node))
+        if any(violation.old_members for violation in health.violations):
+            names = ()
+        return [name for name in self.lock.progress.keep_off if not _share_a_host((name,), names)]
 
     def _holds_node(self, node: ClusterNode) -> bool:
         lock, progress, names = self.lock, self.lock.progress, _list_names(node)

@@ -251,8 +251,15 @@ def replace_restored_cluster(situation):
 
 
 def boot_off_host_with_its_old_data(situation):
+    start_ssh_of_off_host(situation)
+    situation.hosts[NODE_3].kubelet = "inactive"
+
+
+def start_own_cluster_on_off_host(situation):
+    host = situation.hosts[NODE_3]
+    host.data.created = situation.monitor.now()
     start_etcd_of_off_host(situation)
-    situation.hosts[NODE_3].ssh_fault = ""
+    host.ssh_fault = ""
 
 
 def delete_images(situation):
@@ -290,7 +297,12 @@ COMMON_FAULTS = {
         *OFF_HOST,
         *SAFETY_COPY,
     ),
-    "guard off": (stop_restored_etcd, replace_restored_cluster, boot_off_host_with_its_old_data),
+    "guard off": (
+        stop_restored_etcd,
+        replace_restored_cluster,
+        boot_off_host_with_its_old_data,
+        start_own_cluster_on_off_host,
+    ),
 }
 FROM_BACKUP = COMMON_FAULTS | {
     "deliver": (swap_machine,),

@@ -79,18 +79,26 @@ def describe_returns(decision: RestoreTargets, run: StepContext | RunHistory) ->
         watched, script = run.get_watched(), run.get_step_history(step_keys.SCRIPT)
     records, is_restored = read_records(decision, watched), may_have_started_etcd(script)
     known_revision = max(decision.highest_revision, get_safety_copy(run).revision)
+    # Fewer hosts cannot form the old cluster, and the operator adds them even so.
+    advice = " Power it off." if 2 * len(decision.powered_off_others) > 1 + len(decision.others) else ""
     problems = (
-        f"{node.host} is on, and may start its old etcd. {sanitize(record.problem, 300)} Power it off."
+        f"{node.host} is on, and may start its old etcd. {sanitize(record.problem, 300)}{advice}"
         for node, record in records.items()
         if record.problem
     )
+    old_members = _list_old_members(decision, records)
     sentences = (
         *problems,
-        _describe_old_cluster(decision, records, known_revision, is_restored=is_restored),
-        _describe_hosts(records, is_restored=is_restored),
-        _describe_newer_data(records, known_revision) if not _list_old_members(decision, records) else "",
+        _describe_old_cluster(old_members, known_revision, is_restored=is_restored),
+        _describe_hosts(records, old_members, is_restored=is_restored),
+        "" if old_members else _describe_newer_data(records, known_revision),
     )
     return " ".join(filter(None, sentences))
+
+
+def has_old_cluster_run(decision: RestoreTargets, context: StepContext) -> bool:
+    """Return whether it has or may have, since the run started."""
+    return bool(_list_old_members(decision, read_records(decision, context.get_watched())))
 
 
 def _list_old_members(decision: RestoreTargets, records: Records) -> Records:
@@ -101,10 +109,7 @@ def _list_old_members(decision: RestoreTargets, records: Records) -> Records:
     return started if could_serve or any(record.had_quorum for record in started.values()) else {}
 
 
-def _describe_old_cluster(
-    decision: RestoreTargets, records: Records, known_revision: int, *, is_restored: bool
-) -> str:
-    members = _list_old_members(decision, records)
+def _describe_old_cluster(members: Records, known_revision: int, *, is_restored: bool) -> str:
     if not members:
         return ""
     is_certain = any(record.had_quorum for record in members.values())
@@ -129,9 +134,13 @@ def _describe_old_cluster(
     return f"{state} The restored cluster lacks whatever it accepted, which is {amount}.{location}"
 
 
-def _describe_hosts(records: Records, *, is_restored: bool) -> str:
+def _describe_hosts(records: Records, old_members: Records, *, is_restored: bool) -> str:
     moved = [node for node, record in records.items() if record.moved_to and record.is_harmless]
-    others = [node for node, record in records.items() if node not in moved and not record.problem]
+    others = [
+        node
+        for node, record in records.items()
+        if not (node in moved or node in old_members or record.problem)
+    ]
     sentences = []
     if moved:
         hosts, pronoun = _join_hosts(moved), "Its" if len(moved) == 1 else "Their"

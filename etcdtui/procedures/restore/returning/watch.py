@@ -98,6 +98,15 @@ def _list_accepted(context: StepContext) -> list[str]:
     return list(context.get_accepted(OLD_DATA_ACCEPTED) or ())
 
 
+def _is_restored(context: StepContext) -> bool:
+    return may_have_started_etcd(context.get_step_history(step_keys.SCRIPT))
+
+
+def _end_problem(record: ReturnedHost) -> ReturnedHost:
+    """etcd may have run on a host for as long as that could not be read."""
+    return replace(record, is_running=False, problem="", has_run=record.has_run or bool(record.problem))
+
+
 @dataclass(slots=True)
 class _HostWatch:
     """Watches one host. Only its own thread uses it."""
@@ -120,11 +129,8 @@ class _HostWatch:
                 self._note_silence(context, report, known)
                 runner.reconnect()  # its back-off would use up the time until etcd starts
                 return POLL_INTERVAL
-            # sshd may just be starting, or closing for a shutdown.
-            is_passing = isinstance(error, Unreachable)
-            if known is None or not known.moved_to:
-                self._record(report, replace(known or ReturnedHost(), problem=error.message))
-            return POLL_INTERVAL if is_passing else SLOW_POLL_INTERVAL / 3
+            self._note_failed_login(context, report, known, error)
+            return POLL_INTERVAL  # sshd may just be starting, and SSH's own back-off spaces the logins
         record = self._act(context, report, runner, known or ReturnedHost(), data)
         self._record(report, record)
         return SLOW_POLL_INTERVAL if record.is_harmless else POLL_INTERVAL
@@ -148,12 +154,17 @@ class _HostWatch:
         elif recovery is not None and recovery.link.problem is None:  # otherwise our own link may be down
             self.idle_at = context.now()
             if known and (known.is_running or known.problem):
-                self._record(
-                    report,
-                    replace(
-                        known, is_running=False, problem="", has_run=known.has_run or bool(known.problem)
-                    ),
-                )
+                self._record(report, _end_problem(known))
+
+    def _note_failed_login(
+        self, context: StepContext, report: WatchReporter, known: ReturnedHost | None, error: EtcdTuiError
+    ) -> None:
+        if known and known.is_harmless:
+            return
+        if is_claimed_by_recovery_host(context.view(), self.decision, self.node) and _is_restored(context):
+            self._record(report, _end_problem(known or ReturnedHost()))
+        else:
+            self._record(report, replace(known or ReturnedHost(), problem=error.message))
 
     def _find_old_quorum(self, context: StepContext, view: ClusterView) -> bool:
         """Return whether the host's old member follows a leader."""
@@ -208,7 +219,7 @@ class _HostWatch:
             return False
         if not data.was_used(old):
             self.idle_at = context.now()
-        if not may_have_started_etcd(context.get_step_history(step_keys.SCRIPT)):
+        if not _is_restored(context):
             return False
         if is_claimed_by_recovery_host(context.view(), self.decision, self.node):
             return False

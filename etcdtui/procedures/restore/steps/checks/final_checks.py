@@ -48,7 +48,7 @@ from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.outage import describe_measured_outage
-from etcdtui.procedures.restore.returning.record import read_records
+from etcdtui.procedures.restore.returning.record import has_old_cluster_run, read_records
 from etcdtui.procedures.restore.steps.api_address import list_address_tasks
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
@@ -268,7 +268,7 @@ def _make_test_write(decision: RestoreTargets) -> Work:
 def list_clients_to_restart(decision: RestoreTargets, context: StepContext) -> dict[str, str]:
     """Return the clients of etcd and the API that this run has not restarted, each with instructions."""
     clients: dict[str, str] = {}
-    if decision.etcd_only:  # these pods kept running
+    if decision.etcd_only or has_old_cluster_run(decision, context):  # these pods kept running
         clients["control plane pods"] = attach_command(
             "on each control plane node, one at a time", STOP_CONTROL_PLANE_COMMAND
         )

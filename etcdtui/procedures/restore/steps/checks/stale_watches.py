@@ -14,6 +14,7 @@ from etcdtui.procedures.engine.procedure import WARNING_FACT, LocalWork, Reporte
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_restored_revision
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.returning.record import has_old_cluster_run
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
 from etcdtui.procedures.restore.steps.raise_revision import (
@@ -46,6 +47,7 @@ class StaleWatchRisk:
     watch_result: WatchResult | None = None
     watch_message: str = ""
     unreadable_hosts: str = ""  # their revision may have been higher still
+    has_old_cluster_run: bool = False
 
     @property
     def summary(self) -> str:
@@ -63,6 +65,8 @@ class StaleWatchRisk:
             if self.watch_result is WatchResult.UNTRIED:
                 return f"{CLIENTS_UP_TO_DATE_NOTE}; {self.watch_message}"
             return CLIENTS_UP_TO_DATE_NOTE
+        if self.has_old_cluster_run:
+            return "the API may have served from the old cluster in between"
         if self.unreadable_hosts:
             return f"the revision on {self.unreadable_hosts} could not be read, and may have been higher"
         if self.was_bumped:
@@ -103,10 +107,14 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     missed_relist = watch_result is not None and watch_result.missed_relist
     clients_will_relist = was_bumped and not missed_relist
     unreadable_hosts = context.get_fact(step_keys.RAISE_REVISION, UNREADABLE_HOSTS_FACT) or ()
+    has_old_run = has_old_cluster_run(decision, context)
     return StaleWatchRisk(
         start_revision=start_revision,
         highest_revision=highest_revision,
-        clients_may_be_stale=bool(unreadable_hosts) or not (clients_will_relist or nothing_lost),
+        clients_may_be_stale=bool(unreadable_hosts)
+        or has_old_run
+        or not (clients_will_relist or nothing_lost),
+        has_old_cluster_run=has_old_run,
         was_bumped=was_bumped,
         watch_result=watch_result,
         watch_message=watch_message,
