@@ -71,6 +71,8 @@ FOUND_CASES = {
     "faults=lasting,rollout-starts:0:497:decision:paused:0",
     "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"
     "saved=none,faults=lasting,leaves=unattended,at=958,hours=72,returns=colleague,lagging,booted,no-backup",
+    "full disk of a host without a member": "replace-plain-etcd,4.16,5,ssh,resume,10830663,login=none,"
+    "backups=on-host,faults=lasting,slow-learner,skips,fault-disk-full:3:0:planning:running:0",
     "reboot of the crashing member": "backup,4.19,3,ssh,resume,2,reboots,restarting-member,"
     "script-fails:0:333:decision:paused:0",
 }

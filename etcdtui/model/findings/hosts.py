@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from etcdtui import text
-from etcdtui.advice_text import punctuate
+from etcdtui.advice_text import Advice, punctuate
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.access_advice import advise_on_connection, is_network_down
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -229,13 +229,16 @@ def _report_host_conditions(
         if topic == "certificate" and find_overdue_certificates(facts, view.now)[0].not_after < view.now:
             code = FindingCode.CERTIFICATE_EXPIRED
         is_critical = code in (FindingCode.DISK_FULL, FindingCode.CERTIFICATE_EXPIRED)
+        instruction = punctuate(condition.step or format_default_step(condition.cause, view.hints))
+        # Without a member, nothing else in the list of next steps says which host is meant.
+        step = replace(make_manual_step(instruction if row else Advice(f"{name}:", instruction)), node=name)
         finding = Finding(
             code,
             f"{topic}-{host.name}",
             Severity.CRITICAL if is_critical else Severity.WARNING,
             f"{capitalize_summary(condition.summary, name)}.",
             condition.reasons,
-            make_manual_step(punctuate(condition.step or format_default_step(condition.cause, view.hints))),
+            step,
             host.name,
             cause=condition.cause,
         )
