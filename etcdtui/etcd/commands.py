@@ -14,11 +14,12 @@ _ENV_TO_FLAGS_SCRIPT = (
     '${ETCDCTL_CACERT:+"--cacert=$ETCDCTL_CACERT"} ${ETCDCTL_CERT:+"--cert=$ETCDCTL_CERT"} '
     '${ETCDCTL_KEY:+"--key=$ETCDCTL_KEY"} "$@"'
 )
+CRICTL_TIMEOUT_OPTION = "--timeout=10s"  # for each request to the runtime; the default is 2 s
 # The static pod of a restore has no etcdctl container, but its etcd container has the program.
 _TRY_CONTAINERS = (
-    'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
+    f'for name in etcdctl etcd; do id=$("$0" {CRICTL_TIMEOUT_OPTION} ps -q --state Running --label '
     '"io.kubernetes.container.name=$name" --label io.kubernetes.pod.namespace=openshift-etcd | head -n 1); '
-    '[ -z "$id" ] || exec "$0" exec "$id" "$@"; done'
+    f'[ -z "$id" ] || exec "$0" {CRICTL_TIMEOUT_OPTION} exec "$id" "$@"; done'
 )
 _EXEC_IN_CONTAINER_SCRIPT = f'{_TRY_CONTAINERS}; echo "no container of etcd runs here" >&2; exit 1'
 # On the host, the command gets the variables that the container has. crictl's errors would pass for its own.
@@ -32,6 +33,13 @@ _LEGACY_EXEC_IN_CONTAINER_SCRIPT = (
     '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
     'echo "no container of etcd runs here" >&2; exit 1'
 )
+_SCRIPT_BY_LEGACY_SCRIPT = {
+    _LEGACY_EXEC_IN_CONTAINER_SCRIPT: _EXEC_IN_CONTAINER_SCRIPT,
+    **{  # Up to 0.8.0, these left crictl its own limit of 2 s.
+        script.replace(f" {CRICTL_TIMEOUT_OPTION}", ""): script
+        for script in (_EXEC_IN_CONTAINER_SCRIPT, _EXEC_IN_CONTAINER_OR_ON_HOST_SCRIPT)
+    },
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,12 +115,12 @@ def _make_container_prefix(access: ClientAccess) -> tuple[str, ...]:
         return (*access.sudo, "sh", "-c", _EXEC_IN_CONTAINER_OR_ON_HOST_SCRIPT, access.crictl, *host_paths)
     if access.find_container_by_name:
         return (*access.sudo, "sh", "-c", _EXEC_IN_CONTAINER_SCRIPT, access.crictl)
-    return (*access.sudo, access.crictl, "exec", access.container)
+    return (*access.sudo, access.crictl, CRICTL_TIMEOUT_OPTION, "exec", access.container)
 
 
 def upgrade_legacy_script(arg: str) -> str:
     """Return an argument of a recorded command, replacing the faulty script of an earlier version."""
-    return _EXEC_IN_CONTAINER_SCRIPT if arg == _LEGACY_EXEC_IN_CONTAINER_SCRIPT else arg
+    return _SCRIPT_BY_LEGACY_SCRIPT.get(arg, arg)
 
 
 def make_endpoint_status_command(

@@ -14,7 +14,7 @@ from itertools import starmap
 from typing import Final, TypeVar
 
 from etcdtui.advice_text import Advice, ShellCommand, attach_command
-from etcdtui.errors import Unreachable
+from etcdtui.errors import TimedOut, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.openshift.host.static_pod_state import (
@@ -29,6 +29,7 @@ from etcdtui.openshift.host.static_pod_state import (
 )
 from etcdtui.openshift.paths import Layout
 from etcdtui.parallel import Failure, Value, call_for_each
+from etcdtui.procedures.container_runtime import LATE_RUNTIME_ADVICE
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.history import StepHistory
@@ -64,7 +65,12 @@ def read_pods(context: ClusterAccess, target: PodTarget) -> HostPods:
     lines = query_host_state(
         context, target.host, build_state_command(target.layout, target.pods), timeout=QUERY_TIMEOUT
     )
-    state = parse_host_pods(group_by_keyword(lines or ()))
+    sections = group_by_keyword(lines or ())
+    if "late-runtime" in sections:
+        raise TimedOut(
+            f"The container runtime on {target.host} has not answered in time.", LATE_RUNTIME_ADVICE
+        )
+    state = parse_host_pods(sections)
     if state is None:
         raise Unreachable(
             f"The containers on {target.host} could not be listed.",

@@ -184,7 +184,13 @@ def test_kubelet_in_an_unknown_state_is_restarted(broken):
 def test_frozen_container_is_stopped_without_a_grace_period(broken):
     cluster, etcdtui = broken("frozen")
     container = cluster.hosts[NODE_3].etcd.id[:13]
-    assert etcdtui.plan(REQUEST).steps[0].argv == ("sudo", "-n", "crictl", "stop", "--timeout=1", container)
+    assert etcdtui.plan(REQUEST).steps[0].argv[2:] == (
+        "crictl",
+        "--timeout=10s",
+        "stop",
+        "--timeout=1",
+        container,
+    )
 
 
 def test_repair_finds_the_node_although_a_former_member_has_the_same_name(broken):

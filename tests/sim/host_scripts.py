@@ -101,7 +101,7 @@ def print_access(shell, env, certificates, *paths):
 def print_static_pod_state(shell, manifests, resources, *directories):
     host = shell.host
     lines = [*_name_existing(shell, manifest=f"{manifests}/etcd-pod.yaml"), f"kubelet {host.kubelet}"]
-    if host.is_etcd_running and host.is_runtime_up:
+    if not shell.ask_runtime() and host.is_etcd_running:
         lines.append(f"container {host.etcd.id}")
     for path, file in sorted(shell.files.items()):
         directory, name = posixpath.split(path)
@@ -140,8 +140,8 @@ def print_etcd_state(shell, manifest, moved_manifest, data, moved_data):
         shell, manifest=manifest, manifest_kept=moved_manifest, data=data, data_kept=moved_data
     )
     lines += _check_filesystems(shell, moved_data)
-    if not host.is_runtime_up:
-        lines.append("no-runtime")
+    if failure := shell.ask_runtime():
+        lines += failure
     elif host.is_etcd_running:
         lines.append("running")
     _print_state(shell, lines)
@@ -198,8 +198,8 @@ def print_restore_state(shell, data, moved_data, safety_copy, old_data, *rest):
     lines += [f"stray {name}" for name in shell.files.list_directory(data) if name != "member"]
     for keyword, candidates in (("manifest", paths[::2]), ("aside", paths[1::2])):
         lines += [f"{keyword} {path}" for path in candidates if path in shell.files]
-    if names == ("-",) or not shell.host.is_runtime_up:
-        return _print_state(shell, [*lines, "no-runtime"])
+    if failure := ["no-runtime"] if names == ("-",) else shell.ask_runtime():
+        return _print_state(shell, [*lines, *failure])
     containers = shell.cluster.list_containers(shell.host)
     running = {name for name, namespace, _ in containers if namespace.startswith("openshift-")}
     lines += [f"running {name}" for name in names if name in running]

@@ -96,6 +96,7 @@ class Host:
         self.discarded_entry_count = 0  # what the etcd of a quorum restore logs
         self.kubelet = "active"
         self.is_runtime_up = True
+        self.runtime_delay = 0.0  # seconds until it answers crictl, as on an overloaded host
         self.is_partitioned = False  # from its peers and the API servers, but not from etcdtui
         self.is_slow = False
         self.drops_packets = False  # a closed port does not answer, as behind a firewall or under load

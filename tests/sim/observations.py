@@ -22,6 +22,7 @@ from etcdtui.model.cluster.probes.probe import (
 from etcdtui.model.cluster.storage.disk_contents import DiskContents, PathSize
 from etcdtui.model.membership.members import DiskMetrics, Traffic
 from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.monitoring.member_probe import EVIDENCE_QUERY_TIMEOUT, HOST_COMMAND_TIMEOUT
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.host.host_output import parse_member_ids
 from etcdtui.openshift.host.job_directory import describe_job_directory_fault
@@ -182,6 +183,7 @@ def inspect_host(cluster, host, *, has_host_access):
     if host.is_etcd_running and host.etcd.stall == "defragmenting":
         started_at = (host.etcd.stalled_at or cluster.now) + host.clock_offset
         directory = replace(directory, defrag_written_at=now - 2, defrag_started_at=started_at - 2)
+    has_runtime = host.is_runtime_up and host.runtime_delay < HOST_COMMAND_TIMEOUT
     placed_at = host.read_manifest_times().get("etcd")
     logs = PathSize("/var/log", host.disk.total - host.disk.free)
     return HostInspection(
@@ -191,8 +193,8 @@ def inspect_host(cluster, host, *, has_host_access):
         has_manifest=MANIFESTS["etcd"] in host.files,
         manifest_path=MANIFESTS["etcd"],
         manifest_placed_at=None if placed_at is None else math.floor(placed_at + host.clock_offset),
-        runtime_responded=host.is_runtime_up,
-        containers=read_containers(host, cluster.now) if host.is_runtime_up else (),
+        runtime_responded=has_runtime,
+        containers=read_containers(host, cluster.now) if has_runtime else (),
         kubelet=host.kubelet,
         data=directory,
         disk=host.disk,
@@ -214,6 +216,8 @@ def collect_host_evidence(cluster, host):
         )
     if host.unmounted_files is not None:
         evidence = replace(evidence, mounts=DataMounts("/", missing_path=LAYOUT.data))
+    if host.runtime_delay >= EVIDENCE_QUERY_TIMEOUT:
+        evidence = replace(evidence, containers=None, runtime_timed_out=True)
     return evidence if host.is_runtime_up else replace(evidence, runtime_state="inactive")
 
 

@@ -56,8 +56,8 @@ def print_state(shell, *manifests):
     shell.print("state", *(f"manifest {times[path] - 0.001} {path}" for path in manifests if path in times))
     since_boot = round(1e6 * (host.kubelet_started_at - host.booted_at))
     shell.print(f"kubelet {host.kubelet}", f"clock {now + offset} {now - host.booted_at} {since_boot}")
-    if not host.is_runtime_up:
-        return shell.print("no-runtime", "end")
+    if failure := shell.ask_runtime():
+        return shell.print(*failure, "end")
     for pod in host.pods:
         for container_id, name, state, created_at in _list_containers(shell, pod):
             shell.print(

@@ -6,9 +6,11 @@ check the scripts themselves.
 
 from __future__ import annotations
 
+import re
 import shlex
 
 from etcdtui.etcd import commands
+from etcdtui.lab.files.crictl import DEFAULT_REQUEST_TIMEOUT
 from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.openshift import ovn
 from tests.sim import (
@@ -54,6 +56,7 @@ class Shell:
         self.stdin, self.stdout, self.stderr = stdin, b"", b""
         self.environment = {}
         self._is_terminated = False
+        self._script = ""
 
     def start(self, function):
         """Call ``function`` on the host, where it survives etcdtui but not a loss of power."""
@@ -74,6 +77,16 @@ class Shell:
         if self._is_terminated:
             raise Killed
         self.cluster.etcd.settle()
+
+    def ask_runtime(self):
+        """Wait for crictl's listing, and return the lines with which the script reports its failure."""
+        if not self.host.is_runtime_up:
+            return ["no-runtime"]
+        limit = re.search(r"list_containers (\d+) ", self._script)
+        seconds = float(limit[1]) if limit else DEFAULT_REQUEST_TIMEOUT
+        if self.host.runtime_delay:
+            self.sleep(min(self.host.runtime_delay, seconds))
+        return ["no-runtime", "late-runtime"] if self.host.runtime_delay >= seconds else []
 
     def record(self, *words):
         self.cluster.record_change(self.host.name, *words)
@@ -111,6 +124,7 @@ class Shell:
             case ("sh", "-c", script, _, *args) if script in SCRIPTS:
                 if SCRIPTS[script] in _NEED_DISK_SPACE and not self.host.disk.free:
                     return self.fail("sh: write error: No space left on device")
+                self._script = script
                 return SCRIPTS[script](self, *args)
             case ("sh", "-c", commands._EXEC_IN_CONTAINER_SCRIPT, "crictl", *command):
                 if not self._find_container():
@@ -120,6 +134,8 @@ class Shell:
                 if not self._find_container():
                     return self._run_with_host_etcdctl(command)
                 return self._run_in_container(command)
+            case ("crictl", commands.CRICTL_TIMEOUT_OPTION, *command):
+                return self._dispatch(("crictl", *command))
             case ("crictl", "exec", container, *command):
                 if container != self.cluster.find_etcdctl_container(self.host):
                     return self.fail(f'could not find container "{container}"')

@@ -8,6 +8,14 @@ from etcdtui.lab import host_files, paths
 from etcdtui.lab.hosts.kubelet import ContainerState
 from etcdtui.openshift.paths import Layout
 
+# A stub of crictl refuses to run without a limit, because the real one would give up after 2 s.
+_REQUIRE_TIMEOUT = 'case $1 in --timeout=*s) shift;; *) echo "no timeout" >&2; exit 99;; esac\n'
+
+
+def format_stub(name, script):
+    """Return the text of a program that stands in for ``name``. crictl's script gets no global option."""
+    return f"#!/bin/sh\n{_REQUIRE_TIMEOUT if name == 'crictl' else ''}{script}\n"
+
 
 class ContainerHost:
     def __init__(self, directory, monkeypatch):

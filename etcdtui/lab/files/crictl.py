@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     ContainerRecord = dict[str, Any]
 
 EXIT_TIMEOUT = 60.0  # seconds until a killed container is listed as exited
+DEFAULT_REQUEST_TIMEOUT = 2.0  # cri-tools 1.29 to 1.36, cmd/crictl/main.go
 
 
 def report_fatal(text: str) -> int:
@@ -31,6 +32,31 @@ def report_fatal(text: str) -> int:
     return 1
 
 
+def split_request_timeout(args: list[str]) -> tuple[float, list[str]]:
+    """Return the seconds that each request may take, and the arguments after that global option."""
+    name, equals_sign, value = args[0].partition("=") if args else ("", "", "")
+    if name not in ("-t", "--timeout"):
+        return DEFAULT_REQUEST_TIMEOUT, args
+    value, *rest = [value, *args[1:]] if equals_sign else [*args[1:]] or [""]
+    match = re.fullmatch(r"(\d+(?:\.\d+)?)(ms|s)", value)
+    if not match:
+        sys.exit(report_fatal(f'invalid value "{value}" for flag -timeout: parse error'))
+    return float(match[1]) / (1000 if match[2] == "ms" else 1), rest
+
+
+def report_deadline(request: str) -> int:
+    return report_fatal(f"{request}: rpc error: code = DeadlineExceeded desc = context deadline exceeded")
+
+
+def read_runtime_delay(root: str) -> float:
+    """Return the seconds that the runtime of an overloaded host needs for a request."""
+    try:
+        with open(f"{root}/run/runtime-delay", encoding="utf-8") as file:
+            return float(file.read())
+    except OSError:
+        return 0.0
+
+
 def main(root: str, system_path: str, image: str, args: list[str]) -> int:
     """Run a crictl subcommand on the host whose ``/`` is at ``root``, and return its exit code."""
     if os.environ.get("LAB_SUDO") != "yes":
@@ -38,9 +64,14 @@ def main(root: str, system_path: str, image: str, args: list[str]) -> int:
             "validate service connection: validate CRI v1 runtime API for endpoint "
             '"unix:///var/run/crio/crio.sock": connect: permission denied'
         )
-    containers = read_containers(root)
+    request_timeout, args = split_request_timeout(args)
     if not args:
         return report_fatal("no command given")
+    delay = read_runtime_delay(root)
+    time.sleep(min(delay, request_timeout))
+    if delay > request_timeout:
+        return report_deadline("validate service connection")
+    containers = read_containers(root)
     subcommand, *rest = args
     if subcommand == "ps":
         return run_ps(containers, rest)

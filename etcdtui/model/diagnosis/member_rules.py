@@ -191,6 +191,7 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         alternative_causes=diagnosis.alternative_causes,
         log_entries=diagnosis.log_entries,
         may_need_replacement=diagnosis.may_need_replacement,
+        based_on_timeout=diagnosis.based_on_timeout,
         conditional_replacement=_describe_conditional_replacement(evidence, diagnosis),
         ruled_out=list_ruled_out_causes(evidence, diagnosis),
         host_observations=list_host_observations(evidence),

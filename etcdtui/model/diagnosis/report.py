@@ -51,6 +51,7 @@ class DiagnosisReport:
     alternative_causes: tuple[Cause, ...] = ()
     log_entries: tuple[LogSignature, ...] = ()  # the log messages that the diagnosis relies on
     may_need_replacement: bool = False  # if the recommended checks find nothing that can be repaired
+    based_on_timeout: bool = False  # a host that is only busy would look the same
     conditional_replacement: str = ""  # says when to replace it after all; empty if that is not possible
     ruled_out: tuple[ReversibleCause, ...] = ()
     host_observations: tuple[HostObservation, ...] = ()

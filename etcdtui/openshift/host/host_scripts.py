@@ -39,9 +39,9 @@ for name in ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY; do
 done
 PATH=$PATH:$bin
 if command -v etcdctl >/dev/null; then exec etcdctl endpoint health; fi
-id=$(crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \\
+id=$(crictl --timeout=5s ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \\
   --label io.kubernetes.container.name=etcdctl 2>/dev/null | head -n 1)
-if [ -n "$id" ]; then exec crictl exec "$id" etcdctl endpoint health; fi
+if [ -n "$id" ]; then exec crictl --timeout=5s exec "$id" etcdctl endpoint health; fi
 echo "There is no etcdctl on this host and no etcdctl container runs on it." >&2
 exit 127
 """

@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 from dataclasses import dataclass
 
+from etcdtui.etcd.commands import CRICTL_TIMEOUT_OPTION
 from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
@@ -92,7 +93,8 @@ def parse_state(lines: tuple[str, ...]) -> StaticPodState:
 
 def build_stop_container_command(layout: Layout, container: str, *, frozen: bool) -> tuple[str, ...]:
     grace = FROZEN_STOP_GRACE_SECONDS if frozen else STOP_GRACE_SECONDS
-    return (*layout.sudo, "crictl", "stop", f"--timeout={grace}", container[:SHORT_ID_LENGTH])
+    stop = ("stop", f"--timeout={grace}", container[:SHORT_ID_LENGTH])
+    return (*layout.sudo, "crictl", CRICTL_TIMEOUT_OPTION, *stop)
 
 
 def build_restore_manifest_command(layout: Layout, source: str) -> tuple[str, ...]:

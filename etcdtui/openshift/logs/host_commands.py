@@ -6,11 +6,13 @@ import math
 import time
 from dataclasses import dataclass
 
+from etcdtui.etcd.commands import CRICTL_TIMEOUT_OPTION
 from etcdtui.etcd.logs.line_formats import parse_log_time
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
 
 LIST_TIMEOUT, READ_TIMEOUT = 4, 30  # seconds, enforced by the host
+
 MAX_READ_BYTES = 24 * 1024 * 1024
 MAX_SEARCHED_LINES = 250_000  # Most lines may be those that etcdtui's own queries cause.
 _EXIT_PREFIX = "etcdtui-exit "
@@ -85,7 +87,14 @@ def build_read_command(layout: Layout, stream: LogStream, window: LogWindow) -> 
     elif stream.is_journal:
         command = [*_build_journal_command(stream), _choose_journal_range(window)]
     else:
-        command = ["crictl", "logs", "--timestamps", "--tail", str(window.searched_lines)]
+        command = [
+            "crictl",
+            CRICTL_TIMEOUT_OPTION,
+            "logs",
+            "--timestamps",
+            "--tail",
+            str(window.searched_lines),
+        ]
         command += [*_list_since_options(window), stream.name]
     kept_second = "" if window.resume_at is None else f"{int(window.resume_at) % 60:02d}"
     limits = (str(READ_TIMEOUT), str(window.max_lines), str(MAX_READ_BYTES), kept_second)
@@ -97,7 +106,15 @@ def build_follow_command(layout: Layout, stream: LogStream, window: LogWindow) -
     if stream.is_journal:
         command = [*_build_journal_command(stream), "--follow", f"--lines={window.max_lines}"]
     else:
-        command = ["crictl", "logs", "--timestamps", "--follow", "--tail", str(window.max_lines)]
+        command = [
+            "crictl",
+            CRICTL_TIMEOUT_OPTION,
+            "logs",
+            "--timestamps",
+            "--follow",
+            "--tail",
+            str(window.max_lines),
+        ]
         command += [*_list_since_options(window), stream.name]
     return (*layout.sudo, "sh", "-c", load_script("logs/follow"), "etcdtui-log-follow", *command)
 

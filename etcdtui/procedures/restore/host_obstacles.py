@@ -50,7 +50,9 @@ def require_stoppable_hosts(view: ClusterView) -> None:
 def make_refusal(view: ClusterView, obstacle: Obstacle) -> NotAllowed:
     cure = _find_cure(view, obstacle)
     hint = Advice(punctuate(cure.instruction), "Then plan again.") if cure else obstacle.hint
-    if len(view.hosts) > 1:
+    if obstacle.diagnosis and obstacle.diagnosis.based_on_timeout:
+        hint = Advice("A busy host answers late, so first plan again in a minute.", hint)
+    elif len(view.hosts) > 1:
         hint = Advice(hint, "If it cannot be repaired, power the host off.")
     message = add_disk_contents(obstacle.sentence, view, obstacle.diagnosis)
     return NotAllowed(message, hint, code=obstacle.code, next_step=cure)

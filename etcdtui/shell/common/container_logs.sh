@@ -1,4 +1,5 @@
 # shellcheck shell=sh
+# The caller includes crictl.sh.
 # print_etcd_log TIMEOUT ID SEARCHED_LINES PRINTED_LINES
 #   Of a panic only the message and the top of the first stack are kept. A stop signal is kept however many
 #   lines follow it. "logged" shows whether the log is complete: a truncated one would end with old lines.
@@ -19,7 +20,7 @@ keep_last='
     print kept[n]
   }'
 print_etcd_log() {
-  { timeout -k 1 "$1" crictl logs --tail "$3" "$2" 2>&1; printf '\nlogged %s\n' $?; } |
+  { run_crictl "$1" logs --tail "$3" "$2" 2>&1; printf '\nlogged %s\n' $?; } |
     grep -av -e 'ignoring common name' -e '"rejected connection.*"error":"EOF"' -e "^$(printf '\t')" \
       -e '^ *member={' -e '^ *$' | awk -v lines="$4" "$keep_last"
 }

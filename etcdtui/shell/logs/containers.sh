@@ -3,10 +3,11 @@
 # last two containers, newest first. CRI-O removes all containers at a reboot but keeps their log files, so
 # "removed WRITTEN PATH" follows for the last two other files. If the runtime does not respond, it prints only
 # "file PATH" for the last two files.
+. ../common/crictl.sh
 
 limit=$1 pods=$2
 list() {
-  timeout -k 1 "$limit" crictl ps "$@" -q --label io.kubernetes.pod.namespace=openshift-etcd \
+  list_containers "$limit" "$@" -q --label io.kubernetes.pod.namespace=openshift-etcd \
     --label io.kubernetes.container.name=etcd
 }
 # Before the containers, so that the file of one that starts meanwhile is not taken for a removed one's.
@@ -14,7 +15,7 @@ files=$(timeout -k 1 2 ls -t "$pods"/openshift-etcd_etcd-*/etcd/*.log 2>/dev/nul
 field() { printf '%s\n' "$inspected" | sed -n 's/^ *"'"$1"'": "\([^"]*\)".*/\1/p' | head -n 1; }
 if all=$(list -a) && running=$(list); then
   for id in $(printf '%s\n' "$all" | grep -E '^[0-9a-f]{6,64}$' | head -n 2); do
-    inspected=$(timeout -k 1 2 crictl inspect "$id" 2>/dev/null </dev/null)
+    inspected=$(run_crictl 2 inspect "$id" 2>/dev/null </dev/null)
     start=$(field startedAt) path=$(field logPath)
     # Without a path, its file is taken to be the newest that is left.
     path=${path:-$(printf '%s\n' "$files" | head -n 1)}

@@ -2,6 +2,7 @@
 # Arguments: the directory of CRI-O's settings, then manifests in YAML or JSON. Prints whether the runtime has
 # each of their images, and the one that every pod needs for its sandbox.
 . ../common/begin.sh
+. ../common/crictl.sh
 
 settings=$1; shift
 images=
@@ -14,7 +15,7 @@ done
 pause=$(cat "$settings/crio.conf" "$settings"/crio.conf.d/* 2>/dev/null |
   sed -n 's/^[[:space:]]*pause_image *= *"\([A-Za-z0-9][^" ]*\)".*/\1/p' | tail -n 1)
 printf '%s\n' "$images" "$pause" | grep . | sort -u | while read -r image; do
-  if error=$(timeout -k 1 10 crictl inspecti "$image" 2>&1 >/dev/null </dev/null); then
+  if error=$(run_crictl 10 inspecti "$image" 2>&1 >/dev/null </dev/null); then
     printf 'present %s\n' "$image"
   else
     case $error in

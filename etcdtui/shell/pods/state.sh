@@ -11,7 +11,7 @@ since=$(timeout -k 1 5 systemctl show --value -p ActiveEnterTimestampMonotonic k
 printf 'clock %s %s %s\n' "$(date +%s.%N)" "$(cut -d ' ' -f 1 /proc/uptime 2>/dev/null)" "$since"
 . ../common/runtime.sh
 
-listing=$(timeout -k 1 10 crictl ps -a -o json 2>/dev/null) || listing=
+listing=$(list_containers 10 -a -o json 2>/dev/null) || { report_runtime $?; echo end; exit 0; }
 case $listing in '{'*'}') ;; *) echo no-runtime; echo end; exit 0;; esac
 # The order of the keys depends on crictl's version, so a container ends where a key comes again.
 printf '%s\n' "$listing" | tr '{,' '[\n*]' | awk -F '"' '

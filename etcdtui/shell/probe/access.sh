@@ -2,6 +2,7 @@
 # Arguments: etcd.env, host certificates, pod certificates, the same below the root, manifest, client tools,
 # the directory of the node's kubeconfigs.
 . ./common.sh
+. ../common/crictl.sh
 
 env=$1 host=$2 pod=$3 rooted=$4 manifest=$5 tools=$6 kubeconfigs=$7
 printf 'etcdtui access\n'
@@ -59,8 +60,8 @@ print_first_line etcdctl "$(command -v etcdctl)"
 if have crictl; then
   # The static pod of a restore has no etcdctl container, but its etcd container has the program.
   for inside in etcdctl etcd; do
-    id=$(crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
-      --label "io.kubernetes.container.name=$inside" 2>/dev/null)
+    id=$(list_containers 4 -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
+      --label "io.kubernetes.container.name=$inside" 2>/dev/null) || break
     if [ -n "$id" ]; then print_first_line container "$id"; break; fi
   done
 fi

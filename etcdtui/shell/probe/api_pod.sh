@@ -4,6 +4,7 @@
 # starts with its keyword. No private key is read, except by oc.
 
 . ./common.sh
+. ../common/crictl.sh
 . ./say.sh
 . ../common/openssl.sh
 . ../common/container_logs.sh
@@ -13,17 +14,17 @@ secrets=$resources/kube-apiserver-certs/secrets
 
 # containers NAME COUNT: the newest containers of that name, as NAME:0, NAME:1 and so on.
 containers() {
-  ids=$(timeout -k 1 "$limit" crictl ps -a -q --label io.kubernetes.pod.namespace=openshift-kube-apiserver \
+  ids=$(list_containers "$limit" -a -q --label io.kubernetes.pod.namespace=openshift-kube-apiserver \
     --label "io.kubernetes.container.name=$1" 2>/dev/null) || return
   echo "listed $1"
   number=0
   for id in $(printf '%s\n' "$ids" | grep -E '^[0-9a-f]{6,64}$' | head -n "$2"); do
     echo "container $1:$number"
     [ "$(date +%s)" -lt "$deadline" ] || return
-    timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null |
+    run_crictl "$limit" inspect "$id" 2>/dev/null |
       grep -E '^ {2,8}"(attempt|createdAt|exitCode|state|reason|message)": ' | head -n 12 |
       say "inspect:$1:$number"
-    if log=$(timeout -k 1 "$limit" crictl logs --tail 2000 "$id" 2>&1); then
+    if log=$(run_crictl "$limit" logs --tail 2000 "$id" 2>&1); then
       printf '%s\n' "$log" | choose_error_line | say "output:$1:$number"
       echo "output:$1:$number-status 0"
     fi

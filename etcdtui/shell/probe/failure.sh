@@ -4,6 +4,7 @@
 # and starts with its keyword. A query that does not end with "KEYWORD-status 0" counts as not checked.
 
 . ./common.sh
+. ../common/crictl.sh
 . ./say.sh
 . ../common/pod_label.sh
 
@@ -72,7 +73,7 @@ kubelet() {
   sandbox=$(printf '%s\n' "$errors" | grep -a 'CreatePodSandboxError.*openshift-etcd/etcd-' | tail -n 1)
   image=$(printf '%s\n' "$sandbox" | tr -d '\\"' |
     sed -nE 's#.*(source docker://|failed to pull image )([A-Za-z0-9][^ ]*): .*#\2#p')
-  { [ -n "$image" ] && timeout -k 1 "$limit" crictl inspecti "$image" >/dev/null 2>&1; } ||
+  { [ -n "$image" ] && run_crictl "$limit" inspecti "$image" >/dev/null 2>&1; } ||
     printf '%s\n' "$sandbox" | find_pull_error | say sandbox-pull
   echo 'kubelet-status 0'
 }
@@ -119,11 +120,12 @@ containers() {
     while read -r id name; do
       echo "container $name"
       [ "$(date +%s)" -lt "$deadline" ] || continue
-      fields=$(timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null </dev/null |
+      fields=$(run_crictl "$limit" inspect "$id" 2>/dev/null </dev/null |
         grep -E '^ {2,8}"(attempt|createdAt|exitCode|state|reason|message)": ' | head -n 12)
       printf '%s\n' "$fields" | say "inspect:$name"
       case $name:$fields in etcd:*) ;; *'"reason": "Completed"'*) continue;; esac
-      [ "$(date +%s)" -ge "$deadline" ] || query "output:$name" crictl logs --tail 5 "$id" </dev/null
+      [ "$(date +%s)" -ge "$deadline" ] ||
+        query "output:$name" crictl "--timeout=${limit}s" logs --tail 5 "$id" </dev/null
     done
   }
 }
@@ -185,7 +187,7 @@ date +%s | say date
 cut -d ' ' -f 1 /proc/uptime 2>/dev/null | say uptime
 grep -E '^Mem(Total|Available):' /proc/meminfo 2>/dev/null | say memory
 # This goes first, because on a busy host the other queries would make the runtime look hung.
-listed=$(timeout -k 1 "$limit" crictl ps -a -o json --label io.kubernetes.pod.namespace=openshift-etcd \
+listed=$(list_containers "$limit" -a -o json --label io.kubernetes.pod.namespace=openshift-etcd \
   2>/dev/null)
 echo "containers-status $?"
 query units systemctl list-units --failed --no-legend --plain --no-pager &

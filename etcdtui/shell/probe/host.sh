@@ -5,6 +5,7 @@
 # certificates were last read, the file with the uptime, the file of former members.
 # A run repeats this on every host before each step, so it avoids starting programs where the shell can do.
 . ./common.sh
+. ../common/crictl.sh
 . ../jobs/space.sh
 . ../jobs/state.sh
 . ../locks/stamp.sh
@@ -141,7 +142,7 @@ elif have openssl; then
 fi
 PATH=$PATH:$tools
 if have etcdctl; then printf 'etcdctl path\n'
-elif have crictl && [ -n "$(crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
+elif have crictl && [ -n "$(list_containers 4 -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
   --label io.kubernetes.container.name=etcdctl 2>/dev/null)" ]; then printf 'etcdctl container\n'
 fi
 date '+ended %s.%N%nended %s'

@@ -19,7 +19,7 @@ find_process() {
 }
 # On a starved host the container runtime is late, too. It is asked only if no process has the database.
 pid=$(find_process)
-[ -n "$pid" ] || pid=$(timeout -k 1 "$limit" crictl inspect "$(find_container)" 2>/dev/null |
+[ -n "$pid" ] || pid=$(run_crictl "$limit" inspect "$(find_container)" 2>/dev/null |
   sed -n 's/^ \{2,8\}"pid": \([0-9][0-9]*\).*/\1/p' | head -n 1)
 [ "${pid:-0}" -gt 1 ] || pid=none
 device=$(stat -Lc %d "$(near "$data")" 2>/dev/null) || device=0

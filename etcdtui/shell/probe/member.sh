@@ -4,6 +4,7 @@
 # kubelet started.
 
 . ./common.sh
+. ../common/crictl.sh
 . ./chrony.sh
 . ../common/largest.sh
 . ../common/container_logs.sh
@@ -46,16 +47,16 @@ if have systemctl; then
     told unit
 fi
 if have crictl; then
-  ids=$(timeout -k 1 "$limit" crictl ps -a -q --label io.kubernetes.pod.namespace=openshift-etcd \
+  ids=$(list_containers "$limit" -a -q --label io.kubernetes.pod.namespace=openshift-etcd \
     --label io.kubernetes.container.name=etcd 2>&1)
   status=$?
   printf 'runtime %s\n' $status
-  [ $status = 0 ] || printf '%s\n' "$ids" | tail -n 1 | cut -c 1-600 | told runtime-error
+  [ $status = 0 ] || [ $status = 124 ] || printf '%s\n' "$ids" | tail -n 1 | cut -c 1-600 | told runtime-error
   is_restarted=
   for id in $(printf '%s\n' "$ids" | grep -E '^[0-9a-f]{6,64}$' | head -n 2); do
     printf 'container %s\n' "$id"
     # The container's status comes first, with the smallest indentation.
-    inspected=$(timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null |
+    inspected=$(run_crictl "$limit" inspect "$id" 2>/dev/null |
       grep -E '^ {2,8}"(attempt|createdAt|startedAt|finishedAt|exitCode|state|reason|pid)": ' | head -n 24)
     printf '%s\n' "$inspected" | told inspect
     if printf '%s\n' "$inspected" | grep -qE '"attempt": ([3-9]|[0-9]{2})'; then is_restarted=y; fi

@@ -29,7 +29,7 @@ fold='
     print status
   }'
 {
-  timeout -k 1 "$limit" crictl logs "--since=${seconds}s" "--tail=$lines" "$container" 2>&1
+  run_crictl "$limit" logs "--since=${seconds}s" "--tail=$lines" "$container" 2>&1
   printf '\nstatus %s\n' "$?"
 } | grep -anE "^status |$pattern" | awk -v lines="$lines" "$fold"
 { date +%s.%N; date +%s; } | told date

@@ -2,12 +2,13 @@
 # Arguments: directory of manifests, directory of revisions, then directories to which users move manifests. A
 # moved manifest must belong to root and be writable by nobody else, because it runs as root.
 . ../common/begin.sh
+. ../common/crictl.sh
 
 manifests=$1 resources=$2; shift 2
 [ -e "$manifests/etcd-pod.yaml" ] && echo manifest
 printf 'kubelet %s\n' "$(systemctl is-active kubelet.service 2>/dev/null)"
 if command -v crictl >/dev/null 2>&1; then
-  timeout -k 1 10 crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
+  list_containers 10 -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
     --label io.kubernetes.container.name=etcd 2>/dev/null | head -n 1 | sed 's/^/container /'
 fi
 revision() {

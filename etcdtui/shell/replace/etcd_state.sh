@@ -11,7 +11,7 @@ data=${3%/*} aside=$4
 . ../common/same_filesystem.sh
 . ../common/runtime.sh
 
-ids=$(timeout -k 1 10 crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
-  --label io.kubernetes.container.name=etcd 2>/dev/null) || echo no-runtime
+ids=$(list_containers 10 -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
+  --label io.kubernetes.container.name=etcd 2>/dev/null) || report_runtime $?
 [ -n "$ids" ] && echo running
 . ../common/end.sh

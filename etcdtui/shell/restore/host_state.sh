@@ -23,7 +23,7 @@ shift
 . ../common/runtime.sh
 
 # One call serves all names. Other pods may use the same ones, so the namespace must match too.
-listing=$(timeout -k 1 10 crictl ps --state Running -o json 2>/dev/null) || listing=
+listing=$(list_containers 10 --state Running -o json 2>/dev/null) || { report_runtime $?; echo end; exit 0; }
 case $listing in '{'*'}') ;; *) echo no-runtime; echo end; exit 0;; esac
 printf '%s\n' "$listing" | tr '{,' '[\n*]' | awk -F '"' -v wanted=" $* " '
   $2 == "id" { id = substr($4, 1, 16) }

@@ -15,6 +15,7 @@ STATES = "/var/lib/containerd/io.containerd.grpc.v1.cri/containers"
 GRACE_SECONDS = {"openshift-etcd": 10, "openshift-kube-apiserver": 135}  # as in the manifests
 DATA, HEADERS, RESET, SETTINGS = 0, 1, 3, 4  # frame types of HTTP/2
 END_STREAM, END_HEADERS = 1, 4
+REQUEST_TIMEOUT, ARGUMENTS = crictl.split_request_timeout(sys.argv[1:])
 
 
 def format_time(nanoseconds):
@@ -64,9 +65,11 @@ def require_runtime():
     """Fail like crictl if containerd does not greet a new connection."""
     try:
         with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(10)
+            connection.settimeout(REQUEST_TIMEOUT)
             connection.connect(SOCKET)
             connection.recv(1)
+    except TimeoutError:
+        sys.exit(crictl.report_deadline("validate service connection"))
     except OSError as error:
         sys.exit(crictl.report_fatal(f"validate service connection: dial unix {SOCKET}: {error}"))
 
@@ -79,7 +82,7 @@ def encode_text(text):
     return bytes([len(text)]) + text.encode()
 
 
-def call_runtime(method, message):
+def call_runtime(method, message, grace_seconds=0):
     """Send one of crictl's gRPC requests. Return the start of the reply, or None for an error."""
     headers = {
         ":method": "POST",
@@ -90,6 +93,7 @@ def call_runtime(method, message):
     }
     block = b"".join(b"\0" + encode_text(name) + encode_text(value) for name, value in headers.items())
     with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as replies:
+        connection.settimeout(grace_seconds + REQUEST_TIMEOUT)
         connection.connect(SOCKET)
         connection.sendall(
             b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -109,7 +113,7 @@ def stop_container(container, timeout):
     """containerd itself handles a stop beside the kubelet's."""
     seconds = bytes([timeout % 128 + 128, timeout // 128])  # a varint
     message = b"\x0a" + encode_text(container["id"]) + b"\x10" + seconds
-    return call_runtime("RuntimeService/StopContainer", message) is not None
+    return call_runtime("RuntimeService/StopContainer", message, timeout) is not None
 
 
 def inspect_image(image):
@@ -139,4 +143,7 @@ def main(verb, *args):
     return crictl.run_container_command("inspect", containers, args, "", "")
 
 
-sys.exit(main(*sys.argv[1:]))
+try:
+    sys.exit(main(*ARGUMENTS))
+except TimeoutError:
+    sys.exit(crictl.report_deadline(ARGUMENTS[0]))

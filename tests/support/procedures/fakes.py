@@ -71,6 +71,7 @@ class FakeRunner:
         self.commands: list[tuple[str, ...]] = []
         self._responses: list[tuple[Callable[[tuple[str, ...]], bool], Callable[[], CommandResult]]] = []
         self.on("etcdtui-records")  # no run has finished on this host
+        self.on("etcdtui-pod-state", status=1)  # a wait goes on without the state of the pods
 
     @property
     def host(self) -> str:

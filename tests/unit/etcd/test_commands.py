@@ -8,6 +8,7 @@ import pytest
 
 from etcdtui.etcd import commands
 from etcdtui.etcd.commands import ClientAccess
+from tests.support.containers import format_stub
 
 ACCESS = ClientAccess("/ca.crt", "/c.crt", "/c.key", ("https://10.0.0.1:2379", "https://10.0.0.2:2379"))
 
@@ -26,7 +27,7 @@ def test_etcdctl_on_the_host_uses_flags_and_unsets_conflicting_variables():
 def test_etcdctl_in_the_container_uses_the_certificates_of_the_container():
     inside = ClientAccess(endpoints=("https://10.0.0.1:2379",), container="4f2a")
     argv = commands.make_endpoint_health_command(inside)
-    assert argv[:5] == ("sudo", "-n", "crictl", "exec", "4f2a")
+    assert argv[:6] == ("sudo", "-n", "crictl", "--timeout=10s", "exec", "4f2a")
     assert not [arg for arg in argv if arg.startswith(("--cert", "--key", "--cacert"))]
     assert "ETCDCTL_CERT" not in argv and "ETCDCTL_ENDPOINTS" in argv
 
@@ -68,7 +69,7 @@ def test_container_lookup_prefers_etcdctl_then_etcd_and_fails_without_either(
 ):
     crictl = tmp_path / "crictl"
     crictl.write_text(
-        '#!/bin/sh\nif [ "$1" = exec ]; then shift; id=$1; shift; echo "in $id: $*"; exit 0; fi\n'
+        '#!/bin/sh\nshift\nif [ "$1" = exec ]; then shift; id=$1; shift; echo "in $id: $*"; exit 0; fi\n'
         f'for one in {running}; do case "$6" in *"name=${{one%=*}}") echo "${{one#*=}}";; esac; done\n'
     )
     crictl.chmod(0o755)
@@ -89,7 +90,7 @@ def test_hosts_etcdctl_runs_only_if_no_container_does(tmp_path, listing, expecte
         "crictl": f'[ "$1" = ps ] || exec echo "in $2"; {listing}',
         "etcdctl": 'echo "$ETCDCTL_CACERT $ETCDCTL_CERT $ETCDCTL_KEY"',
     }.items():
-        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).write_text(format_stub(name, text))
         (tmp_path / name).chmod(0o755)
     crictl, tools = str(tmp_path / "crictl"), str(tmp_path)
     access = ClientAccess(

@@ -14,6 +14,7 @@ from etcdtui.lab.hosts.certificates import CertificateAuthority
 from etcdtui.model.cluster.probes.api_server import Readiness
 from etcdtui.openshift.host.api_pod import build_api_pod_script, parse_api_pod
 from etcdtui.openshift.paths import Layout
+from tests.support.containers import format_stub
 from tests.support.waiting import WAIT_TIMEOUT
 
 NODE = "ip-10-0-1-2.ec2.internal"  # on AWS, the host's own name is shorter
@@ -28,7 +29,7 @@ def write_file(path, text):
 
 def inspect(root, **stubs):
     for name, text in {"crictl": "exit 1", "oc": "exit 1", "hostname": "echo ip-10-0-1-2", **stubs}.items():
-        write_file(root / "bin" / name, f"#!/bin/sh\n{text}\n")
+        write_file(root / "bin" / name, format_stub(name, text))
         (root / "bin" / name).chmod(0o755)
     argv = build_api_pod_script(Layout(root=str(root), sudo=()), 30, NODE)
     environment = {"PATH": f"{root}/bin:{os.environ['PATH']}"}

@@ -18,6 +18,7 @@ from etcdtui.openshift.host.failure_output import parse_host_evidence
 from etcdtui.openshift.host.probe_scripts import build_failure_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.pod_containers import list_pod_containers
+from tests.support.containers import format_stub
 from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -32,7 +33,7 @@ def write_file(path: Path, text: str) -> None:
 def collect_evidence(root: Path, seconds: int = 30, **stubs: str) -> HostEvidence:
     """Run the script below ``root``. A program without a stub fails."""
     for name in ("crictl", "systemctl", "journalctl", "ip", "uname"):
-        write_file(root / "bin" / name, f"#!/bin/sh\n{stubs.get(name, 'exit 1')}\n")
+        write_file(root / "bin" / name, format_stub(name, stubs.get(name, "exit 1")))
         (root / "bin" / name).chmod(0o755)
     layout = Layout(root=str(root), sudo=())
     environment = {"PATH": f"{root}/bin:{os.environ['PATH']}"}

@@ -19,6 +19,7 @@ from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.host.host_load import build_load_script, parse_load
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import CommandResult
+from tests.support.containers import format_stub
 
 COUNTERS = """etcdtui load
 uptime 100.00
@@ -85,7 +86,9 @@ def test_script_reads_the_counters_of_a_real_process(tmp_path):
             grep.chmod(0o700)
             crictl = tmp_path / "crictl"
             crictl.write_text(
-                f"""#!/bin/sh\ncase $1 in ps) echo abcdef;; inspect) echo '    "pid": {busy.pid},';; esac"""
+                format_stub(
+                    "crictl", f"""case $1 in ps) echo abcdef;; *) echo '    "pid": {busy.pid},';; esac"""
+                )
             )
             crictl.chmod(0o700)
             path = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}

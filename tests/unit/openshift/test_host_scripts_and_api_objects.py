@@ -48,6 +48,7 @@ from etcdtui.remote.local import LocalRunner
 from tests.support.clusters.api_facts import (
     read_platform_facts,
 )
+from tests.support.containers import format_stub
 from tests.support.recorded_output import HOSTILE_STRINGS
 from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
@@ -107,7 +108,7 @@ class FakeHost:
 
     def add_stub(self, name: str, script: str) -> None:
         file_path = self.bin / name
-        file_path.write_text(f"#!/bin/sh\n{script}\n")
+        file_path.write_text(format_stub(name, script))
         file_path.chmod(0o755)
 
     def run(self, argv: Sequence[str]) -> subprocess.CompletedProcess[bytes]:
@@ -186,7 +187,7 @@ class TestAccess:
 
     def test_etcdctl_on_the_host_is_preferred_over_the_etcdctl_and_etcd_containers(self, fake_host):
         fake_host.path = str(fake_host.bin)
-        for name in ("sh", "sed", "head", "tail", "grep", "uname"):
+        for name in ("sh", "sed", "head", "tail", "grep", "uname", "timeout"):
             (fake_host.bin / name).symlink_to(
                 f"/usr/bin/{name}" if Path(f"/usr/bin/{name}").exists() else f"/bin/{name}"
             )

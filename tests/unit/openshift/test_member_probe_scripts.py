@@ -27,6 +27,7 @@ from etcdtui.openshift.host.probe_output import (
 )
 from etcdtui.openshift.host.probe_scripts import build_connect_script, build_member_script
 from etcdtui.openshift.paths import Layout
+from tests.support.containers import format_stub
 from tests.support.waiting import WAIT_TIMEOUT
 
 ACCESS = HostAccess(ca="/ca.crt", certificate="/it.crt", key="/it.key", openssl="openssl")
@@ -339,7 +340,7 @@ def test_connect_script_receives_addresses_and_the_key_path_as_arguments():
 
 def _write_stub(directory: Path, name: str, text: str) -> None:
     path = directory / name
-    path.write_text(f"#!/bin/sh\n{text}\n")
+    path.write_text(format_stub(name, text))
     path.chmod(path.stat().st_mode | stat.S_IXUSR)
 
 

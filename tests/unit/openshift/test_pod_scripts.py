@@ -15,6 +15,7 @@ from etcdtui.procedures.host_query import query_host_state
 from etcdtui.procedures.image_check import list_missing_images
 from etcdtui.procedures.restore.steps.checks.discarded_entries import read_discarded_count
 from etcdtui.remote.runner import CommandResult
+from tests.support.containers import format_stub
 from tests.support.waiting import WAIT_TIMEOUT
 
 ETCD, OPERATOR, PAUSE = (f"mirror.example.com:5000/release@sha256:{digit * 64}" for digit in "123")
@@ -27,7 +28,7 @@ class StubHost:
     def __init__(self, root, **stubs):
         self.layout, self._path = Layout(root=str(root), sudo=()), f"{root}:{os.environ['PATH']}"
         for name, script in stubs.items():
-            (root / name).write_text(f"#!/bin/sh\n{script}\n")
+            (root / name).write_text(format_stub(name, script))
             (root / name).chmod(0o755)
 
     def runner(self, _host):

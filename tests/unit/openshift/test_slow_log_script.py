@@ -15,6 +15,7 @@ from etcdtui.etcd.slow_log import MESSAGE_FILTER, parse_log_events
 from etcdtui.model.cluster.measurements.profile import LogEventKind, ResourceScope, SlowRange
 from etcdtui.openshift.host.slow_log_script import build_slow_log_script, parse_pod_log, parse_slow_log
 from etcdtui.openshift.paths import Layout
+from tests.support.containers import format_stub
 
 SLOW_APPLY = "apply request took too long"
 
@@ -47,7 +48,7 @@ def run_script(directory, log, exit_code=0):
     (directory / "log").write_text(log)
     crictl = directory / "crictl"
     logs = f"cat {directory}/log >&2; exit {exit_code}"
-    crictl.write_text(f"#!/bin/sh\ncase $1 in ps) echo abcdef;; logs) {logs};; esac")
+    crictl.write_text(format_stub("crictl", f"case $1 in ps) echo abcdef;; logs) {logs};; esac"))
     crictl.chmod(0o700)
     argv = build_slow_log_script(Layout(str(directory), sudo=()), 60)
     return subprocess.run(argv, env={"PATH": f"{directory}:{os.environ['PATH']}"}, capture_output=True).stdout

@@ -10,6 +10,7 @@ import pytest
 from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.openshift.host.static_pod_state import build_state_command, build_stop_command, parse_host_pods
 from etcdtui.openshift.paths import Layout
+from tests.support.containers import format_stub
 
 
 def make_container(container_id, name, pod="etcd-m0", *, namespace="etcd", age=60, state="RUNNING", grace=30):
@@ -39,7 +40,7 @@ class FakeHost:
         )
 
     def install(self, name, script):
-        (self.directory / name).write_text(f"#!/bin/sh\n{script}\n")
+        (self.directory / name).write_text(format_stub(name, script))
         (self.directory / name).chmod(0o700)
 
     def run(self, argv):

@@ -14,6 +14,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.procedures.container_runtime import advise_on_runtime
 from etcdtui.procedures.engine.changes import StepChange, filter_recorded_changes
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -241,8 +242,8 @@ def _check_etcd_stopped(context: StepContext, decision: ReplaceDecision) -> Chec
     if "no-runtime" in state:
         return refuse_as_unknown(
             Advice(
-                f"crictl on {decision.host} cannot tell whether etcd is still running. Start CRI-O there:",
-                ShellCommand("sudo systemctl start crio"),
+                "It is unknown whether etcd is still running.",
+                advise_on_runtime(decision.host, is_late="late-runtime" in state),
             ),
             Refusal.MEMBER_ALIVE,
         )

@@ -27,11 +27,12 @@ from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.static_pods import QUERY_TIMEOUT, PodTarget, read_pods
+from etcdtui.procedures.static_pods import POLL_INTERVAL, QUERY_TIMEOUT, PodTarget, read_pods
 from etcdtui.text import join_with_and
 
 MANUAL_STOP_ARGV: Final = ("sudo", "crictl", "stop", "--timeout=0", "CONTAINER_ID")
 ALL_STOPPED_FACT: Final = "all_stopped"
+KILL_SECONDS = 5.0  # for which a large server may still be listed after its kill
 HOST_READ_TIMEOUT = 10.0  # a host that is slower would cost more time than this step saves
 
 
@@ -89,7 +90,11 @@ def _stop_hanging_servers(
     def stop_server(host: str) -> bool:
         command = build_stop_command(context.get_layout(host), [replace(servers[host], grace_seconds=0)])
         context.runner(host).run(command, timeout=QUERY_TIMEOUT)
-        return _read_host(context, host).find_running(API_SERVER) != servers[host]
+        deadline = context.runtime.monotonic() + KILL_SECONDS
+        while _read_host(context, host).find_running(API_SERVER) == servers[host]:
+            if context.runtime.monotonic() >= deadline or report.cancelled.wait(POLL_INTERVAL):
+                return False
+        return True
 
     outcomes = call_for_each("stopping an API server", stop_server, sorted(servers), runtime=context.runtime)
     if failed := [host for host, outcome in outcomes.items() if outcome != Value(True)]:

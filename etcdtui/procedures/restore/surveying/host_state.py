@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.advice_text import Advice
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift.containers import RunningContainer, parse_containers
 from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.parallel import Failure, Value, call_for_each
+from etcdtui.procedures.container_runtime import advise_on_runtime
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
@@ -50,6 +51,7 @@ class RestoreHostState:
     crosses_filesystems: bool = False
     installer_running: bool = False  # the etcd operator's installer, which writes etcd's manifest
     containers: tuple[RunningContainer, ...] = ()  # of all pods
+    is_runtime_late: bool = False  # why it has not responded
 
 
 def read_restore_host_state(
@@ -97,6 +99,7 @@ def read_restore_host_state(
         moved_manifests=frozenset(sections.get("aside", [])),
         running_containers=tuple(sorted(set(sections.get("running", [])))),
         runtime_responded="no-runtime" not in sections,
+        is_runtime_late="late-runtime" in sections,
         crictl_lines=tuple(sections.get("seen", [])),
         crosses_filesystems="apart" in sections,
         installer_running="installer" in sections,
@@ -187,9 +190,7 @@ def _check_pod_stopped_in_state(
     if not state.runtime_responded:
         return CheckResult(
             False,
-            Advice(
-                f"crictl on {node.host} is not responding. Run:", ShellCommand("sudo systemctl start crio")
-            ),
+            advise_on_runtime(node.host, is_late=state.is_runtime_late),
             code=Refusal.STALE_DATA,
         )
     still_running = [name for name in list_pod_containers(decision, pod) if name in state.running_containers]

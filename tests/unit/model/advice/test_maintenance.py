@@ -849,9 +849,9 @@ class TestMaintenanceProcedure:
             make_maintenance_ready_view(), NODE1_ID, lambda: ("masternode3", inside), procedure_id=RUN_ID
         )
         argv = procedure.get_step("move").argv
-        assert argv[:6] == ("sudo", "-n", "crictl", "exec", "abc", "sh")
+        assert argv[:7] == ("sudo", "-n", "crictl", "--timeout=10s", "exec", "abc", "sh")
         output = subprocess.run(
-            ["sh", "-c", argv[7].replace("exec env", "exec echo"), *argv[8:]],
+            ["sh", "-c", argv[8].replace("exec env", "exec echo"), *argv[9:]],
             env={"ETCDCTL_CACERT": "/a b", "ETCDCTL_KEY": "/k", "PATH": "/usr/bin:/bin"},
             capture_output=True,
             text=True,

@@ -45,6 +45,7 @@ from tests.support.clusters.views import (
     make_leaderless_endpoint,
     make_view_with_endpoints,
 )
+from tests.support.containers import format_stub
 from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -102,7 +103,7 @@ def read_over_ssh(case, directory, log_status=0):
         "chronyc": "false",
     }
     for name, script in stubs.items():
-        (directory / name).write_text(f"#!/bin/sh\n{script}\n")
+        (directory / name).write_text(format_stub(name, script))
         (directory / name).chmod(0o755)
     layout = Layout(root=str(directory), sudo=())
     environment = {"PATH": f"{directory}:{os.environ['PATH']}"}

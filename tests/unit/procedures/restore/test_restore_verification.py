@@ -147,6 +147,5 @@ def test_final_check_fails_while_a_member_is_down() -> None:
     context = FakeContext(
         make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_endpoint(3)), now=NOW)
     )
-    context.runners["masternode2"].on("etcdtui-pod-state", status=1)
     result = step.goal.check(cast(StepContext, context))
     assert not result.allowed and "not healthy yet" in result.reason

@@ -12,6 +12,7 @@ from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.obstacles.obstacle import find_blocker
 from etcdtui.openshift.restore_scripts import HostReport, can_restore_quorum
 from etcdtui.parallel import Failure, call_for_each
+from etcdtui.procedures.container_runtime import advise_on_runtime
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Step, StepContext
@@ -127,11 +128,13 @@ def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> C
         probe = view.probes.get(member_id)
         if probe is None or probe.own_host is None or probe.started_at < asked_at:
             return refuse_as_unknown(
-                f"{name} could not be checked for faults. Nothing was stopped. Try again, or power it off "
-                "and plan again."
+                f"{name} could not be checked for faults. Nothing was stopped. A busy host answers late, so "
+                "try again. If it never answers, power it off and plan again."
             )
     undiagnosed = [node for node in decision.stopped_nodes if node.host not in hosts.values()]  # no member
     for node, state in read_host_states(decision, undiagnosed, context):
+        if state.is_runtime_late:
+            return refuse_as_unknown(advise_on_runtime(node.host, is_late=True))
         if not state.runtime_responded:
             return CheckResult(
                 False,
