@@ -4,12 +4,14 @@ from fnmatch import fnmatchcase
 
 import pytest
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.conditions import evaluate_check
 from etcdtui.procedures.engine.history import RunHistory
+from etcdtui.procedures.pod_watch import PodWatch
 from etcdtui.procedures.registry import load_builder
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.states import StepState, UserChoice
@@ -56,7 +58,10 @@ def test_every_wait_for_a_pod_or_a_member_shows_the_last_line_of_an_exit(simulat
     for step in plan.steps:
         history.get_step(step.key).reached_at = cluster.now
         if step.goal and not any(fnmatchcase(step.key, pattern) for pattern in OTHER_GOALS):
-            reason = evaluate_check(step.goal.check, context).reason
+            check = step.goal.check
+            if step.key == "returned members":  # no host has come back, so its own check passes
+                check = PodWatch(lambda context: CheckResult(False, ""), check.watched)
+            reason = evaluate_check(check, context).reason
             assert LINE in reason or LAST_LINES["crash"] in reason, f"{step.key}: {reason}"
 
 
