@@ -17,6 +17,7 @@ from etcdtui.procedures.replace.steps.operator_steps import GUARD_OFF_KEY
 from etcdtui.procedures.reports.history.run_entries import list_run_entries
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.sim import returning_scripts
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION
 from tests.sim.files import DATA, MANIFESTS
@@ -32,9 +33,7 @@ ALL_NODES = [NODE_1, *OLD_HOSTS]
 
 def lose_two_hosts(cluster, etcdtui):
     back_up(cluster, etcdtui)
-    for name in OLD_HOSTS:
-        cluster.hosts[name].power_off()
-    etcdtui.wait(60)
+    switch_off(cluster, etcdtui)
 
 
 @pytest.fixture
@@ -51,6 +50,12 @@ def switch_on(cluster, names=OLD_HOSTS, ssh_fault=""):
     for name in names:
         cluster.hosts[name].power_on()
         cluster.hosts[name].ssh_fault = ssh_fault
+
+
+def switch_off(cluster, etcdtui):
+    for name in OLD_HOSTS:
+        cluster.hosts[name].power_off()
+    etcdtui.wait(60)
 
 
 def watch_old_cluster(cluster):
@@ -76,6 +81,10 @@ def run_old_cluster(cluster):
 def find_finding(etcdtui, code):
     findings = assess_cluster(diagnose_members(etcdtui.monitor)).findings
     return next((finding for finding in findings if finding.code is code), None)
+
+
+def list_phrases(user):
+    return [question.gate.phrase for question in user.questions if question.gate]
 
 
 def list_notices(user):
@@ -122,6 +131,98 @@ def test_hosts_that_come_back_before_the_script_stop_the_run_and_lose_nothing(st
     etcdtui.complete(etcdtui.plan(RepairRequest(step.member_id)))
     cluster.advance_until(lambda: cluster.voting_hosts == ALL_NODES)
     assert cluster.state.origin == INSTALLATION and "/wanted/late" in cluster.state.keys
+
+
+@CI
+@pytest.mark.parametrize("agrees", [True, False])
+def test_restore_asks_again_if_the_old_cluster_can_have_run_before_the_script(start, agrees):
+    cluster, etcdtui, plan = start()
+    etcdtui.run(plan, User().at(step_keys.PODS_STOPPED, StepState.DONE, lambda: switch_on(cluster)))
+    cluster.advance_until(lambda: cluster.state)
+    cluster.put("/wanted/late")
+    switch_off(cluster, etcdtui)
+    user = User()
+    if not agrees:
+        user.answers(step_keys.SCRIPT, UserChoice.STOP)
+    finished = etcdtui.resume(plan, user)
+    assert "give up the old cluster" in list_phrases(user)
+    assert "The old cluster may have run again" in finished.message
+    assert (finished.ending is Ending.DONE) == agrees == bool(cluster.state)
+
+
+@CI
+def test_resumed_restore_says_that_it_did_not_watch_meanwhile(start):
+    cluster, etcdtui, plan = start("backup")
+    etcdtui.run(plan, leave_after(step_keys.API_STARTED))
+    run_old_cluster(cluster)
+    cluster.hosts[NODE_1].etcd.stall = ""
+    switch_off(cluster, etcdtui)
+    tasks = " ".join(etcdtui.resume(plan).next_steps)
+    assert "If masternode2 and masternode3 were on while this run was interrupted" in tasks
+
+
+@CI
+@pytest.mark.parametrize("seconds_behind", [3600, 400 * 86400])
+def test_host_that_has_lost_its_clock_is_kept_from_starting(start, monkeypatch, seconds_behind):
+    cluster, etcdtui, plan = start()
+    old_cluster, off_at = watch_old_cluster(cluster), cluster.now
+    for name in OLD_HOSTS:
+        cluster.hosts[name].clock_offset = -seconds_behind
+
+    def read_times(shell, data):
+        times = (data.created or off_at - 100 * 86400, data.modified)
+        return (int(time + (shell.host.clock_offset if time > off_at else 0)) for time in times)
+
+    monkeypatch.setattr(returning_scripts, "read_times", read_times)
+    user = User().at(step_keys.INSTALL_USUAL_POD, StepState.DONE, lambda: switch_on(cluster))
+    assert "moved aside before etcd could start" in etcdtui.complete(plan, user).message
+    assert not old_cluster
+
+
+@CI
+@pytest.mark.parametrize("stall", ["", "frozen"])
+def test_new_members_are_not_taken_for_old_ones_after_their_clocks_jump(start, monkeypatch, stall):
+    cluster, etcdtui, plan = start()
+    etcdtui.run(plan, leave_after(GUARD_OFF_KEY))
+    switch_on(cluster)
+    cluster.advance_until(lambda: cluster.voting_hosts == ALL_NODES)
+    etcdtui.wait(600)
+    new_data = [cluster.hosts[name].data for name in OLD_HOSTS]
+    monkeypatch.setattr(returning_scripts, "read_times", lambda shell, data: iter((3600, 7200)))
+    cluster.hosts[NODE_1].etcd.stall = stall
+    etcdtui.wait(60)
+    user = User()
+    assert "old cluster" not in etcdtui.resume(plan, user).message + "".join(list_phrases(user))
+    assert [cluster.hosts[name].data for name in OLD_HOSTS] == new_data
+
+
+@CI
+@pytest.mark.parametrize("hostname", ["localhost.localdomain", "dhcp-17"])
+def test_nobody_is_told_to_power_off_a_member_whose_host_has_another_name(start, hostname):
+    cluster, etcdtui, plan = start()
+    cluster.hosts[NODE_2].hostname = hostname
+    user = User().at(step_keys.API_STARTED, StepState.DONE, lambda: switch_on(cluster, [NODE_2]))
+    finished = etcdtui.run(plan, user)
+    assert cluster.voting_hosts == [NODE_1, NODE_2] and "Power it off" not in finished.message
+
+
+@CI
+def test_run_waits_for_new_members_on_hosts_whose_login_fails(start):
+    cluster, etcdtui, plan = start()
+    user = User().at(step_keys.API_STARTED, StepState.DONE, lambda: switch_on(cluster, ssh_fault="login"))
+    assert "3/3 members healthy" in etcdtui.complete(plan, user).message
+
+
+@CI
+def test_restored_host_is_to_be_brought_back_before_the_only_working_cluster_is_stopped(start):
+    cluster, etcdtui, plan = start()
+    etcdtui.complete(plan)
+    etcdtui.wait(60)
+    cluster.hosts[NODE_1].power_off()
+    switch_on(cluster)
+    etcdtui.wait(600)
+    first, *others = (step.message for step in assess_cluster(diagnose_members(etcdtui.monitor)).next_steps)
+    assert first.startswith("Bring masternode1 back, which has the restored data.") and first not in others
 
 
 @CI
@@ -211,7 +312,7 @@ def test_old_cluster_that_ran_while_the_run_was_interrupted_is_stopped_only_on_r
     if not agrees:
         user.answers(GUARD_OFF_KEY, UserChoice.STOP)
     finished = etcdtui.resume(plan, user)
-    assert "give up the old cluster" in [question.gate.phrase for question in user.questions if question.gate]
+    assert "give up the old cluster" in list_phrases(user)
     assert "The old cluster" in finished.message
     if agrees:
         assert finished.ending is Ending.DONE and cluster.voting_hosts == ALL_NODES
@@ -243,7 +344,9 @@ def test_finding_stays_for_a_colleague_until_both_hosts_are_members_by_its_advic
     switch_on(cluster, [NODE_2])
     cluster.advance_until(lambda: cluster.voting_hosts == [NODE_1, NODE_2] and cluster.operators.rollout)
     colleague.wait(600)
-    assert find_finding(colleague, FindingCode.OLD_DATA_OFF).summary.startswith("masternode3 may still")
+    assert find_finding(colleague, FindingCode.OLD_DATA_OFF).summary.startswith(
+        "masternode3 may still have old"
+    )
     switch_on(cluster, [NODE_3])
     cluster.advance_until(lambda: cluster.voting_hosts == ALL_NODES)
     colleague.wait(60)

@@ -5,7 +5,7 @@ from tests.sim.data import MemberData
 from tests.sim.files import File
 
 
-def _read_times(shell, data):
+def read_times(shell, data):
     """File times follow the host's clock."""
     return (int(time + shell.host.clock_offset) for time in (data.created or 3600, data.modified))
 
@@ -16,15 +16,15 @@ def print_member_directories(shell, member, *targets):
     archives = (path for path in shell.files if path.startswith(f"{member}-removed-archive-"))
     for path in (member, *targets, *archives):
         if isinstance(data := shell.files.get(path), MemberData):
-            created, written = _read_times(shell, data)
+            created, written = read_times(shell, data)
             is_open = host.is_etcd_running and host.etcd.data is data
             shell.print(f"data {created} {written} {'open' if is_open else 'closed'} {path}")
     shell.print("end")
 
 
-def move_old_data(shell, member, beside, inside, created_before):
+def move_old_data(shell, member, beside, inside, created):
     data = shell.files.get(member)
-    if data is None or next(_read_times(shell, data)) >= int(created_before):
+    if data is None or next(read_times(shell, data)) != int(created):
         return 0
     target = inside if shell.host.data_is_mount_point else beside
     if not shell.files.move(member, target):

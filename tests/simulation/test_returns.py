@@ -3,7 +3,7 @@
 import pytest
 
 from etcdtui.procedures.restore import step_order
-from etcdtui.procedures.restore.returning import watch
+from etcdtui.procedures.restore.steps import returned_hosts
 from tests.simulation.case import parse_case
 from tests.simulation.properties import Property
 from tests.simulation.report import format_failure
@@ -24,7 +24,7 @@ def watch_nothing(monkeypatch):
 
 
 def report_nothing(monkeypatch):
-    monkeypatch.setattr(watch, "describe_returns", lambda decision, run: "")
+    monkeypatch.setattr(returned_hosts, "describe_returns", lambda decision, run: "")
 
 
 @pytest.mark.parametrize(

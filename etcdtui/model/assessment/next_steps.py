@@ -49,8 +49,11 @@ def list_next_steps(
     ):  # it may have caused the problems on purpose, and will deal with them
         steps = [step for step in steps if _changes_nothing(step)]
     unique_steps: dict[tuple[str, str], NextStep] = {}
+    shared: list[str] = [FindingCode.LOCK_HELD]
+    if any(violation.old_members for violation in health.violations):
+        shared.append(Cause.OTHER_CLUSTER)
     for step in steps:
-        is_cluster_wide = has_trait(step.problem, Trait.CLUSTER_WIDE) or step.problem == FindingCode.LOCK_HELD
+        is_cluster_wide = has_trait(step.problem, Trait.CLUSTER_WIDE) or step.problem in shared
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return _move_api_steps_forward(list(unique_steps.values()))
 

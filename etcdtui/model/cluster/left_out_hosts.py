@@ -18,10 +18,13 @@ FIRST_RELEASE_READDING_HOSTS = (4, 18, 0)
 def list_left_out_nodes(view: ClusterView) -> list[ClusterNode]:
     """Return the nodes without a member that are down, and that have not been given up.
 
-    A majority of such nodes results only from a restore. For fewer, the restored data has to show that.
+    A majority of such nodes results only from a restore. For fewer, the restored data has to show that,
+    and the cluster must still be smaller than it was.
     """
     nodes = [node for node in join_nodes(view) if node.row is None and _may_come_back(view, node)]
-    return nodes if can_form_quorum(view, nodes) or list_former_ids(view) else []
+    member_count = sum(node.row is not None for node in join_nodes(view))
+    is_smaller = 0 < member_count <= len(list_former_ids(view))
+    return nodes if is_smaller or can_form_quorum(view, nodes) else []
 
 
 def can_form_quorum(view: ClusterView, nodes: Sequence[ClusterNode]) -> bool:

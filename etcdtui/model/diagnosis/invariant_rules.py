@@ -13,6 +13,7 @@ from etcdtui.model.cluster.invariants.checks import (
     list_peer_links,
     list_removed_alarm_members,
 )
+from etcdtui.model.cluster.invariants.former_members import list_former_ids
 from etcdtui.model.cluster.invariants.observations import PortState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberState
@@ -42,9 +43,16 @@ def diagnose_old_cluster(evidence: Evidence) -> Diagnosis | None:
 
 
 def advise_stopping_old_cluster(view: ClusterView, violation: InvariantCheck) -> str:
+    old_members, restored = join_with_and(violation.old_members), set(list_former_ids(view).values())
+    if all(host.link.problem for host in view.hosts if host.name in restored):
+        first = (
+            f"Bring {join_with_and(sorted(restored))} back, which has the restored data. Only then power off "
+            f"{old_members}, which may be the only cluster that works."
+        )
+    else:
+        first = f"Power off {old_members} before clients write more there."
     return Advice(
-        f"Power off {join_with_and(violation.old_members)} before clients write more there. "
-        "If that cluster has the data to keep, see",
+        f"{first} If that cluster has the data to keep, see",
         view.hints.format_help_command("cluster-faults"),
     )
 

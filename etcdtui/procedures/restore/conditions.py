@@ -25,7 +25,6 @@ from etcdtui.procedures.restore.decision import (
 )
 from etcdtui.procedures.restore.off_hosts import check_hosts_are_off, has_sign_of_life
 from etcdtui.procedures.restore.returning.host_data import read_host_data
-from etcdtui.procedures.restore.returning.steps import check_old_data_moved, make_old_data_gate
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     check_restored_etcd_runs,
     find_recovery_etcd_access,
@@ -39,6 +38,12 @@ from etcdtui.procedures.restore.steps.checks.check_images import check_recovery_
 from etcdtui.procedures.restore.steps.checks.larger_loss import check_loss_accepted, make_larger_loss_gate
 from etcdtui.procedures.restore.steps.pod_start import check_etcd_manifest_exists
 from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
+from etcdtui.procedures.restore.steps.returned_hosts import (
+    check_old_data_moved,
+    check_return_accepted,
+    make_old_data_gate,
+    make_return_gate,
+)
 from etcdtui.procedures.restore.steps.run_script import check_restore_directory
 from etcdtui.procedures.restore.surveying.host_state import check_hosts_as_left, read_host_states
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
@@ -117,6 +122,10 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
         )
     after_script = select_steps(steps, after=step_keys.SCRIPT)
     if decision.powered_off_others:
+        script = frozenset({step_keys.SCRIPT})
+        yield Condition(
+            "no return", check_return_accepted(decision), script, reconfirm=make_return_gate(decision)
+        )
         reconfirm = make_old_data_gate(decision)
         yield Condition("old data moved", check_old_data_moved(decision), after_script, reconfirm=reconfirm)
     pod_starts = after_script & _POD_START_KEYS

@@ -28,8 +28,6 @@ from etcdtui.procedures.restore.phases import (
     format_stop_phase,
 )
 from etcdtui.procedures.restore.questions import LossQuestion, make_confirmation_step
-from etcdtui.procedures.restore.returning.steps import make_record_members_step, make_wait_for_returned_step
-from etcdtui.procedures.restore.returning.watch import make_watch, summarize_watch
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
 from etcdtui.procedures.restore.steps.checks.check_hosts import (
@@ -47,6 +45,12 @@ from etcdtui.procedures.restore.steps.quorum_script import make_quorum_question,
 from etcdtui.procedures.restore.steps.raise_revision import make_read_caches_step
 from etcdtui.procedures.restore.steps.report import make_backup_and_report_steps
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
+from etcdtui.procedures.restore.steps.returned_hosts import (
+    make_record_members_step,
+    make_wait_for_returned_step,
+    make_watch,
+    summarize_watch,
+)
 from etcdtui.procedures.restore.steps.rollout import make_rollout_steps
 from etcdtui.procedures.restore.steps.run_script import (
     make_backup_question,

@@ -57,24 +57,32 @@ def test_data_of_a_new_member_is_not_old_but_the_archive_beside_it_is(member):
     assert [directory.path for directory in read_data(member).old_directories] == [str(archive)]
 
 
+def test_data_from_the_future_of_a_clock_that_was_reset_is_old_and_unused():
+    data = parse_host_data(["host a", "now 1000", "data 1790000000 1799000000 closed /member"], 600)
+    assert not data.was_used(data.find_old("/member"))
+
+
 def test_reading_creates_no_file(member):
     member.mkdir(parents=True)
     assert not read_data(member, member.with_name("missing")).directories[0].is_open
     assert list(member.parent.rglob("*")) == [member]
 
 
-@pytest.mark.parametrize(("age", "is_moved"), [(HOUR, True), (0, False)])
-def test_only_data_from_before_the_run_is_moved(member, tmp_path, age, is_moved):
-    make_member(member, age=age)
+@pytest.mark.parametrize("is_moved", [True, False])
+def test_only_the_data_that_was_read_is_moved(member, tmp_path, is_moved):
+    (old,) = read_data(make_member(member, age=HOUR)).old_directories
+    if not is_moved:
+        member.rename(member.with_name("archive"))
+        make_member(member)
     targets = (tmp_path / "etcd-restore", member.with_name("member-restore"))
-    assert run_script("move_old_data", member, *targets, int(time.time()) - 600).returncode == 0
+    assert run_script("move_old_data", member, *targets, old.created_at).returncode == 0
     assert (member.exists(), (targets[0] / "snap/db").exists()) == (not is_moved, is_moved)
 
 
 def test_move_overwrites_nothing_and_says_so(member, tmp_path):
-    make_member(member, age=HOUR)
+    (old,) = read_data(make_member(member, age=HOUR)).old_directories
     target = make_member(tmp_path / "etcd-restore")
-    result = run_script("move_old_data", member, target, member.with_name("x"), int(time.time()))
+    result = run_script("move_old_data", member, target, member.with_name("x"), old.created_at)
     assert result.returncode == 1 and "already exists" in result.stderr and member.exists()
 
 

@@ -33,23 +33,31 @@ class MemberDirectory:
 class HostData:
     """What a host has. ``run_start`` is when the run started, by the host's clock.
 
-    No member of the restored cluster has a directory from before that time.
+    No member of the restored cluster has a directory from before that time. A time in the future was set
+    before the host lost its clock. A later step of the clock misleads, so ``has_joined`` overrules this.
     """
 
     hostname: str
+    now: float
     run_start: float
     directories: tuple[MemberDirectory, ...]
 
     @property
     def old_directories(self) -> tuple[MemberDirectory, ...]:
-        return tuple(directory for directory in self.directories if 0 < directory.created_at < self.run_start)
+        return tuple(d for d in self.directories if d.created_at > 0 and not self._is_in_run(d.created_at))
+
+    def _is_in_run(self, time: float) -> bool:
+        return self.run_start <= time <= self.now + REQUEST_TIMEOUT
+
+    def without(self, path: str) -> HostData:
+        return replace(self, directories=tuple(d for d in self.directories if d.path != path))
 
     def find_old(self, *paths: str) -> MemberDirectory | None:
         return next((directory for directory in self.old_directories if directory.path in paths), None)
 
     def was_used(self, directory: MemberDirectory) -> bool:
         """Return whether etcd has run on it since the run started."""
-        return directory.is_open or directory.written_at >= self.run_start
+        return directory.is_open or self._is_in_run(directory.written_at)
 
 
 def list_targets(decision: RestoreTargets, node: ControlPlaneNode) -> tuple[str, str]:
@@ -76,7 +84,7 @@ def read_host_data(
 
 
 def parse_host_data(lines: Sequence[str], run_seconds: float) -> HostData | None:
-    """Only durations are compared, because the clock of a host that has just booted may be wrong."""
+    """The host's times are not compared with ours, because its clock may be wrong after a boot."""
     sections = group_by_keyword(lines)
     try:
         rows = (line.split(" ", 3) for line in sections.get("data", ()))
@@ -84,15 +92,18 @@ def parse_host_data(lines: Sequence[str], run_seconds: float) -> HostData | None
             MemberDirectory(path, int(created), int(written), use == "open")
             for created, written, use, path in rows
         )
-        return HostData(sections["host"][0], int(sections["now"][0]) - run_seconds, directories)
+        now = int(sections["now"][0])
+        return HostData(sections["host"][0], now, now - run_seconds, directories)
     except (LookupError, ValueError):
         return None
 
 
-def move_old_data(runner: Runner, decision: RestoreTargets, node: ControlPlaneNode, data: HostData) -> None:
-    """Move the member directory unless it is a new one. The pod stays, because the operator relies on it."""
+def move_old_data(
+    runner: Runner, decision: RestoreTargets, node: ControlPlaneNode, old: MemberDirectory
+) -> None:
+    """Move the member directory if it is still that one. The pod stays, because the operator relies on it."""
     script = ("sh", "-c", load_script("restore/move_old_data"), "etcdtui-move-old-data")
-    arguments = (node.member_directory, *list_targets(decision, node), str(int(data.run_start)))
+    arguments = (node.member_directory, *list_targets(decision, node), str(int(old.created_at)))
     result = runner.run((*node.layout.sudo, *script, *arguments), timeout=REQUEST_TIMEOUT)
     if not result.ok:
         raise EtcdTuiError(f"Its old data could not be moved: {sanitize(result.reason, 200)}.")

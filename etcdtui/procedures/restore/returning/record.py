@@ -5,20 +5,18 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import msgspec
 
 from etcdtui.model.backups.revision_bump import format_revision_count, includes_revision_bump
-from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.restore.step_facts import get_safety_copy
-from etcdtui.procedures.restore.steps.moved_files import make_data_move_change
 from etcdtui.text import join_with_and, sanitize
 
 Records = Mapping[ControlPlaneNode, "ReturnedHost"]
@@ -33,7 +31,8 @@ class ReturnedHost:
     is_moving: bool = False  # recorded before the command
     moved_to: str = ""  # by this run
     is_running: bool = False  # etcd, on the old data
-    has_run: bool = False  # since the run started
+    has_run: bool = False  # since the run started, or it cannot be ruled out
+    has_joined: bool = False  # the restored cluster, so the data in etcd's directory is new
     used_path: str = ""  # of the data on which it has
     had_quorum: bool = False  # as seen, or as the data shows
     revision: int = 0  # of the old data; 0 if it was not read
@@ -66,11 +65,6 @@ def list_cleared_nodes(
     return [node for node, record in records if record.moved_to and record.is_harmless]
 
 
-def list_data_moves(decision: RestoreTargets, history: RunHistory) -> list[StepChange]:
-    records = read_records(decision, history.watched).items()
-    return [make_data_move_change(node, record.moved_to) for node, record in records if record.moved_to]
-
-
 def describe_returns(decision: RestoreTargets, run: StepContext | RunHistory) -> str:
     """Return what the screen, the result, the report and the history say, or "" if no host came back."""
     if isinstance(run, RunHistory):
@@ -80,7 +74,7 @@ def describe_returns(decision: RestoreTargets, run: StepContext | RunHistory) ->
     records, is_restored = read_records(decision, watched), may_have_started_etcd(script)
     known_revision = max(decision.highest_revision, get_safety_copy(run).revision)
     # Fewer hosts cannot form the old cluster, and the operator adds them even so.
-    advice = " Power it off." if 2 * len(decision.powered_off_others) > 1 + len(decision.others) else ""
+    advice = " Power it off." if _are_majority_off(decision) else ""
     problems = (
         f"{node.host} is on, and may start its old etcd. {sanitize(record.problem, 300)}{advice}"
         for node, record in records.items()
@@ -99,6 +93,35 @@ def describe_returns(decision: RestoreTargets, run: StepContext | RunHistory) ->
 def has_old_cluster_run(decision: RestoreTargets, context: StepContext) -> bool:
     """Return whether it has or may have, since the run started."""
     return bool(_list_old_members(decision, read_records(decision, context.get_watched())))
+
+
+def list_hosts_that_could_serve(decision: RestoreTargets, context: StepContext) -> list[ControlPlaneNode]:
+    """List the hosts that came back with old data, if they are enough for a quorum."""
+    records = read_records(decision, context.get_watched())
+    records = {node: replace(r, has_run=r.has_run or r.has_old_data) for node, r in records.items()}
+    return list(_list_old_members(decision, records))
+
+
+def describe_unwatched_time(decision: RestoreTargets, context: StepContext) -> str:
+    """Return a sentence if the old cluster can have run during an interruption, without a trace here."""
+    records = read_records(decision, context.get_watched())
+    unseen = [node for node in decision.powered_off_others if node not in records]
+    is_possible = unseen and _are_majority_off(decision) and not _list_old_members(decision, records)
+    if not is_possible or not context.get_step_history(name_first_confirmation(decision)).resumed_at:
+        return ""
+    return (
+        f"If {_join_hosts(decision.powered_off_others)} were on while this run was interrupted, restart the "
+        "API's clients. The restored cluster lacks whatever the old one accepted then."
+    )
+
+
+def name_first_confirmation(decision: RestoreTargets) -> str:
+    """Return the key of the step from which the hosts are watched."""
+    return step_keys.name_off_confirmation(decision.powered_off_others[0].host)
+
+
+def _are_majority_off(decision: RestoreTargets) -> bool:
+    return 2 * len(decision.powered_off_others) > 1 + len(decision.others)
 
 
 def _list_old_members(decision: RestoreTargets, records: Records) -> Records:

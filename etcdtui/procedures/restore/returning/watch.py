@@ -11,17 +11,17 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
-from functools import partial
 from typing import Final
 
 from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed, Unreachable
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.invariants.checks import Invariant
+from etcdtui.model.cluster.invariants.former_members import list_former_ids
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.engine.procedure import LabelledLines, StepContext, Watch, WatchReporter
+from etcdtui.procedures.engine.procedure import StepContext, WatchReporter
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.off_hosts import get_ssh_runner
 from etcdtui.procedures.restore.returning.host_data import (
     HostData,
@@ -33,13 +33,12 @@ from etcdtui.procedures.restore.returning.host_data import (
 )
 from etcdtui.procedures.restore.returning.record import (
     ReturnedHost,
-    describe_returns,
-    list_cleared_nodes,
-    list_data_moves,
+    name_first_confirmation,
     name_subject,
     read_records,
 )
 from etcdtui.procedures.restore.script_output import may_have_started_etcd
+from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.surveying.databases import get_database_path
 from etcdtui.remote.etcd_data import read_database_file
 from etcdtui.remote.runner import Runner
@@ -48,32 +47,43 @@ from etcdtui.text import sanitize
 OLD_DATA_ACCEPTED: Final = "moves_used_data"
 """In ``Gate.accepts``: the nodes whose data the user gives up, although etcd has run on it unobserved."""
 
+RESTORED_ID_FACT: Final = "member_id"
+
 POLL_INTERVAL = 1.0  # seconds, while a host may start its old etcd
 SLOW_POLL_INTERVAL = 15.0
 # A host that was silent longer ago may have served as the real cluster since, and is only stopped on request.
 MAX_SILENCE_AGE_SECONDS = 60.0
+MAX_UNSEEN_SECONDS = 5.0  # etcd needs longer to start and to elect a leader
 MAX_STOP_ATTEMPTS = 3  # if it does not end, the process is not the container's
 
 
-def make_watch(decision: RestoreTargets) -> Watch | None:
-    nodes = {name_subject(node): node for node in decision.powered_off_others}
-    if not nodes:
-        return None
-    return Watch(
-        tuple(nodes),
-        lambda subject: _HostWatch(decision, nodes[subject]).poll,
-        partial(describe_returns, decision),
-        partial(list_data_moves, decision),
-        lambda history: map(name_subject, list_cleared_nodes(decision, history.watched)),
+def has_joined(context: StepContext, decision: RestoreTargets, node: ControlPlaneNode) -> bool:
+    """Return whether a new member has started on the node. This needs neither a clock nor quorum."""
+    record = read_records(decision, context.get_watched()).get(node)
+    if record and record.has_joined:
+        return True
+    view = context.view()
+    members = {member.id: member for member in view.members.value.members} if view.members.value else {}
+    old_ids = {*list_old_ids(context, decision), *list_former_ids(view)}
+    return context.get_fact(step_keys.FORMER_MEMBERS, RESTORED_ID_FACT) in members and any(
+        member.started and member.name == node.node and member.id not in old_ids
+        for member in members.values()
     )
 
 
-def summarize_watch(decision: RestoreTargets) -> LabelledLines:
-    row = ("Hosts off", "if one comes back, its old etcd is kept from starting")
-    return (row,) if decision.powered_off_others else ()
+def list_old_ids(context: StepContext, decision: RestoreTargets) -> set[int]:
+    newest_ids = decision.newest_member_ids if isinstance(decision, RestoreDecision) else ()
+    return {*get_safety_copy(context).member_ids, *newest_ids}
 
 
-def is_claimed_by_recovery_host(view: ClusterView, decision: RestoreTargets, node: ControlPlaneNode) -> bool:
+def is_claimed(context: StepContext, decision: RestoreTargets, node: ControlPlaneNode) -> bool:
+    """Return whether the restored cluster has a member on the node, whose data is then left alone."""
+    return has_joined(context, decision, node) or (
+        is_restored(context) and _is_listed_by_recovery_host(context.view(), decision, node)
+    )
+
+
+def _is_listed_by_recovery_host(view: ClusterView, decision: RestoreTargets, node: ControlPlaneNode) -> bool:
     """Return whether the node has a member in the cluster in which the recovery host votes."""
     health = assess_cluster(view).health
     rows = {row.member.name: row for row in health.members if row.member.listed}
@@ -98,7 +108,7 @@ def _list_accepted(context: StepContext) -> list[str]:
     return list(context.get_accepted(OLD_DATA_ACCEPTED) or ())
 
 
-def _is_restored(context: StepContext) -> bool:
+def is_restored(context: StepContext) -> bool:
     return may_have_started_etcd(context.get_step_history(step_keys.SCRIPT))
 
 
@@ -108,7 +118,7 @@ def _end_problem(record: ReturnedHost) -> ReturnedHost:
 
 
 @dataclass(slots=True)
-class _HostWatch:
+class HostWatch:
     """Watches one host. Only its own thread uses it."""
 
     decision: RestoreTargets
@@ -118,14 +128,17 @@ class _HostWatch:
 
     def poll(self, context: StepContext, report: WatchReporter) -> float:
         decision, node = self.decision, self.node
-        if not context.get_step_history(step_keys.name_off_confirmation(self._first_host)).is_settled:
+        if not context.get_step_history(name_first_confirmation(decision)).is_settled:
             return POLL_INTERVAL
         known = read_records(decision, context.get_watched()).get(node)
         runner = get_ssh_runner(context, node.host)
+        was_just_idle = context.now() - self.idle_at <= MAX_UNSEEN_SECONDS
         try:
             data = read_host_data(context, runner, decision, node)
         except EtcdTuiError as error:
             if isinstance(error, Unreachable) and not error.has_host_answered:
+                if known and known.has_old_data and not was_just_idle:
+                    known = replace(known, has_run=True)
                 self._note_silence(context, report, known)
                 runner.reconnect()  # its back-off would use up the time until etcd starts
                 return POLL_INTERVAL
@@ -134,10 +147,6 @@ class _HostWatch:
         record = self._act(context, report, runner, known or ReturnedHost(), data)
         self._record(report, record)
         return SLOW_POLL_INTERVAL if record.is_harmless else POLL_INTERVAL
-
-    @property
-    def _first_host(self) -> str:
-        return self.decision.powered_off_others[0].host
 
     def _record(self, report: WatchReporter, record: ReturnedHost) -> None:
         report.record(name_subject(self.node), asdict(record))
@@ -153,7 +162,7 @@ class _HostWatch:
             self._record(report, replace(record, problem=problem))
         elif recovery is not None and recovery.link.problem is None:  # otherwise our own link may be down
             self.idle_at = context.now()
-            if known and (known.is_running or known.problem):
+            if known:
                 self._record(report, _end_problem(known))
 
     def _note_failed_login(
@@ -161,10 +170,13 @@ class _HostWatch:
     ) -> None:
         if known and known.is_harmless:
             return
-        if is_claimed_by_recovery_host(context.view(), self.decision, self.node) and _is_restored(context):
-            self._record(report, _end_problem(known or ReturnedHost()))
-        else:
-            self._record(report, replace(known or ReturnedHost(), problem=error.message))
+        self._record(report, self._describe_unread(context, known or ReturnedHost(), error.message))
+
+    def _describe_unread(self, context: StepContext, known: ReturnedHost, problem: str) -> ReturnedHost:
+        """Nobody is told to power off a member."""
+        if not is_claimed(context, self.decision, self.node):
+            return replace(known, problem=problem)
+        return replace(_end_problem(known), has_joined=has_joined(context, self.decision, self.node))
 
     def _find_old_quorum(self, context: StepContext, view: ClusterView) -> bool:
         """Return whether the host's old member follows a leader."""
@@ -176,24 +188,25 @@ class _HostWatch:
         statuses += [
             e.status for e in view.network.unlisted if e.url == self.node.client_url and e.has_quorum
         ]
-        old_ids = context.get_fact(step_keys.SAFETY_COPY, "members") or ()
+        old_ids = list_old_ids(context, self.decision)
         return any(status and status.leader_id and status.member_id in old_ids for status in statuses)
 
     def _act(
         self, context: StepContext, report: WatchReporter, runner: Runner, known: ReturnedHost, data: HostData
     ) -> ReturnedHost:
         decision, node = self.decision, self.node
-        if not any(is_same_host(data.hostname, name) for name in (node.node, node.host)):
-            return replace(
-                known, problem=f"It calls itself {sanitize(data.hostname, 100)}, so it is left alone."
-            )
-        record = self._describe(known, data)
+        # A host is called localhost until DHCP or DNS has named it, and starts its pods even so.
+        if not any(is_same_host(data.hostname, name) for name in (node.node, node.host, "localhost")):
+            problem = f"It calls itself {sanitize(data.hostname, 100)}, so it is left alone."
+            return self._describe_unread(context, known, problem)
+        record = self._describe(replace(known, has_joined=has_joined(context, decision, node)), data)
+        old = data.find_old(node.member_directory)
         try:
-            if self._must_move(context, record, data):
+            if old and self._must_move(context, record, data, old):
                 guarded = report.guard_runner(node.host, runner)
                 record = replace(record, is_moving=True)
                 self._record(report, record)
-                move_old_data(guarded, decision, node, data)
+                move_old_data(guarded, decision, node, old)
                 data = read_host_data(context, runner, decision, node)
                 record = self._describe(record, data)
             moved = data.find_old(record.moved_to)
@@ -212,21 +225,22 @@ class _HostWatch:
             record = replace(record, had_quorum=True)
         return self._add_position(context, runner, record, data, known)
 
-    def _must_move(self, context: StepContext, record: ReturnedHost, data: HostData) -> bool:
+    def _must_move(
+        self, context: StepContext, record: ReturnedHost, data: HostData, old: MemberDirectory
+    ) -> bool:
         """Data that somebody has moved back is left to them."""
-        old = data.find_old(self.node.member_directory)
-        if old is None or record.moved_to:
+        if record.moved_to:
             return False
         if not data.was_used(old):
             self.idle_at = context.now()
-        if not _is_restored(context):
-            return False
-        if is_claimed_by_recovery_host(context.view(), self.decision, self.node):
+        if not is_restored(context) or is_claimed(context, self.decision, self.node):
             return False
         has_just_started = context.now() - self.idle_at <= MAX_SILENCE_AGE_SECONDS
         return has_just_started or may_move_unasked(context, self.decision, self.node, data)
 
     def _describe(self, known: ReturnedHost, data: HostData) -> ReturnedHost:
+        if known.has_joined:
+            data = data.without(self.node.member_directory)
         used = self._find_used(data)
         moved = data.find_old(*list_targets(self.decision, self.node))
         return replace(

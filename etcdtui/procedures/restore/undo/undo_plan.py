@@ -49,7 +49,6 @@ from etcdtui.procedures.restore.earlier_runs import (
     require_undoable_restore,
 )
 from etcdtui.procedures.restore.returning.record import read_records
-from etcdtui.procedures.restore.returning.watch import make_watch, summarize_watch
 from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
 from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.restore.step_order import (
@@ -60,6 +59,7 @@ from etcdtui.procedures.restore.step_order import (
 from etcdtui.procedures.restore.steps.checks.final_checks import describe_missing_nodes
 from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
+from etcdtui.procedures.restore.steps.returned_hosts import make_watch, summarize_watch
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.transfers import TransferPlanner, summarize_host_verification

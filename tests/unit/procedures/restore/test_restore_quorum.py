@@ -137,7 +137,7 @@ def test_unreachable_host_must_be_accepted_as_lost_and_confirmed_as_off() -> Non
     assert restore_plan.get_step("members").title == "Check the member on masternode1"
     assert (
         restore_plan.get_step("members").explanation
-        == "It is the only member until the other hosts are rebuilt."
+        == "It is the only member until the other hosts are back."
     )
 
 

@@ -48,7 +48,11 @@ from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.outage import describe_measured_outage
-from etcdtui.procedures.restore.returning.record import has_old_cluster_run, read_records
+from etcdtui.procedures.restore.returning.record import (
+    describe_unwatched_time,
+    has_old_cluster_run,
+    read_records,
+)
 from etcdtui.procedures.restore.steps.api_address import list_address_tasks
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
@@ -326,7 +330,7 @@ def report_remaining_tasks(
         *advice,
         RemainingTask(f"After a few healthy days, delete the old data: {old_data}", is_later=True),
     )
-    if rebuild_steps := _list_rebuild_steps(decision, view):
+    if rebuild_steps := _list_rebuild_steps(decision, context):
         missing_count = len(_list_missing_hosts(decision, view))
         return {INCOMPLETE_FACT: _describe_missing(missing_count)} | build_task_facts(
             *rebuild_steps, *other_tasks
@@ -378,21 +382,24 @@ def _list_missing_hosts(decision: RestoreTargets, view: ClusterView) -> list[Con
     return [node for node in decision.powered_off_others if node.node not in voters]
 
 
-def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[RemainingTask]:
+def _list_rebuild_steps(decision: RestoreTargets, context: StepContext) -> list[RemainingTask]:
     """List what the user must do to get from a restore with hosts off to a settled cluster.
 
     The list is empty if no host was off, or if all are back by now.
     """
+    view = context.view()
     missing_hosts = _list_missing_hosts(decision, view)
     if not missing_hosts:
         return []
     warnings = [
         describe_restore_pod(node, kind).step.message for node, kind in find_restore_pods(view).items()
     ]
-    links = {host.name: host.link for host in view.hosts}
-    if off := [n.host for n in missing_hosts if n.host not in links or links[n.host].problem]:
+    returned = read_records(decision, context.get_watched())
+    silent = {host.name for host in view.hosts if host.link.problem}
+    if off := [node.host for node in missing_hosts if node not in returned or node.host in silent]:
         keep_off = f"Keep {join_with_and(off)} off: the old data must not start again."
         warnings.append(advise_switching_on(view, off) or keep_off)
+    warnings += filter(None, [describe_unwatched_time(decision, context)])
     replacements = [
         view.hints.advise_node_command(WriteKey.REPLACE, node.node, "replace it", read_only=False)
         for node in missing_hosts
@@ -411,7 +418,7 @@ def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list
     """List the tasks that remain for the user."""
     view = context.view()
     watch_risk = assess_stale_watches(decision, context)
-    rebuild_steps = [task.message for task in _list_rebuild_steps(decision, view)]
+    rebuild_steps = [task.message for task in _list_rebuild_steps(decision, context)]
     tasks = rebuild_steps or [item.step.message for item in list_open_items(view)]
     tasks += list_address_tasks(decision, context)
     if restarts := [task.message for task in _advise_client_restarts(decision, context)]:

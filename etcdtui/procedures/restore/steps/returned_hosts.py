@@ -1,6 +1,10 @@
-"""The steps and the condition of a restore that deal with hosts that come back."""
+"""The watch, the steps and the condition of a restore that deal with hosts that come back."""
 
 from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
@@ -8,31 +12,46 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.poll_scope import PollScope
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
+from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
+    LabelledLines,
     LocalWork,
     Reporter,
     Step,
     StepContext,
+    Watch,
     pass_with_warnings,
 )
 from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
 from etcdtui.procedures.pod_watch import watch_pods
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.off_hosts import get_ssh_runner
 from etcdtui.procedures.restore.returning.host_data import REQUEST_TIMEOUT, HostData, read_host_data
-from etcdtui.procedures.restore.returning.record import name_subject, read_records
+from etcdtui.procedures.restore.returning.record import (
+    describe_returns,
+    list_cleared_nodes,
+    list_hosts_that_could_serve,
+    name_subject,
+    read_records,
+)
 from etcdtui.procedures.restore.returning.watch import (
     OLD_DATA_ACCEPTED,
-    is_claimed_by_recovery_host,
+    RESTORED_ID_FACT,
+    HostWatch,
+    is_claimed,
+    is_restored,
+    list_old_ids,
     may_move_unasked,
 )
-from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access, read_restored_status
+from etcdtui.procedures.restore.steps.moved_files import make_data_move_change
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
@@ -40,6 +59,34 @@ from etcdtui.text import format_duration, join_with_and
 
 # Its container may be in a back-off of five minutes, and the operator adds one member at a time.
 JOIN_SECONDS = 1200.0
+GIVE_UP_PHRASE = "give up the old cluster"
+RETURN_ACCEPTED = "drops_returned_cluster"  # in ``Gate.accepts``
+
+
+def make_watch(decision: RestoreTargets) -> Watch | None:
+    nodes = {name_subject(node): node for node in decision.powered_off_others}
+    if not nodes:
+        return None
+    return Watch(
+        tuple(nodes),
+        lambda subject: HostWatch(decision, nodes[subject]).poll,
+        partial(describe_returns, decision),
+        partial(_list_data_moves, decision),
+        lambda history: map(name_subject, list_cleared_nodes(decision, history.watched)),
+    )
+
+
+def summarize_watch(decision: RestoreTargets) -> LabelledLines:
+    row = (
+        "Hosts off",
+        "if one comes back, the run stops; after the script, its old etcd is kept from starting",
+    )
+    return (row,) if decision.powered_off_others else ()
+
+
+def _list_data_moves(decision: RestoreTargets, history: RunHistory) -> list[StepChange]:
+    records = read_records(decision, history.watched).items()
+    return [make_data_move_change(node, record.moved_to) for node, record in records if record.moved_to]
 
 
 # -- The members that the restore has superseded
@@ -48,7 +95,7 @@ JOIN_SECONDS = 1200.0
 def make_record_members_step(decision: RestoreTargets) -> Step:
     """The note is in the restored data, so that it goes wherever that goes."""
     return Step(
-        key="former members",
+        key=step_keys.FORMER_MEMBERS,
         title="Write down the old members",
         explanation="Everybody's etcdtui then recognises the old cluster if it ever runs again.",
         action=LocalWork(_record_former_members(decision)),
@@ -64,24 +111,56 @@ def make_record_members_step(decision: RestoreTargets) -> Step:
 @deferred_work
 def _record_former_members(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
     """A failure is only a warning, because the cluster is still down."""
-    node, old_ids = decision.recovery, set(get_safety_copy(context).member_ids)
-    if isinstance(decision, RestoreDecision):
-        old_ids.update(decision.newest_member_ids)
+    node, old_ids, facts = decision.recovery, list_old_ids(context, decision), {}
     try:
         status = read_restored_status(decision, context, find_recovery_etcd_access(decision, context))
         if isinstance(status, CheckResult):
             raise EtcdTuiError(status.reason)
+        facts[RESTORED_ID_FACT] = status.member_id
         former_ids = [f"{member_id:x}" for member_id in sorted(old_ids - {status.member_id})]
         if not former_ids:
-            return CheckResult(True, "No other member of the old cluster is known.")
+            return CheckResult(True, "No other member of the old cluster is known.", facts)
         script = ("sh", "-c", load_script("restore/former_members"), "etcdtui-former-members")
         argv = (*node.layout.sudo, *script, node.layout.former_members_file, *former_ids)
-        result = context.runner(node.host).run(argv, timeout=REQUEST_TIMEOUT)
-        if not result.ok:
-            raise EtcdTuiError(f"{result.reason}.")
+        written = context.runner(node.host).run(argv, timeout=REQUEST_TIMEOUT)
+        if not written.ok:
+            raise EtcdTuiError(f"{written.reason}.")
     except EtcdTuiError as error:
-        return pass_with_warnings("", f"The old cluster's members were not noted. {error.message}")
-    return CheckResult(True, f"Their IDs are in {node.layout.former_members_file} on {node.host}.")
+        result = pass_with_warnings("", f"The old cluster's members were not noted. {error.message}")
+        return replace(result, facts={**result.facts, **facts})
+    return CheckResult(True, f"Their IDs are in {node.layout.former_members_file} on {node.host}.", facts)
+
+
+# -- The old cluster's return before the script
+
+
+@precheck(Refusal.CLUSTER_RUNS)
+def check_return_accepted(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """The loss that the user confirmed does not include what the old cluster has accepted since."""
+    nodes = list_hosts_that_could_serve(decision, context)
+    if not nodes or is_restored(context) or context.get_accepted(RETURN_ACCEPTED):
+        return CheckResult(True, "The old cluster has not come back, or you have given it up.")
+    return CheckResult(False, _describe_return(nodes))
+
+
+def _describe_return(nodes: Sequence[ControlPlaneNode]) -> str:
+    hosts = join_with_and([node.host for node in nodes])
+    return f"The old cluster may have accepted writes while {hosts} were on again."
+
+
+@deferred
+def make_return_gate(context: StepContext, decision: RestoreTargets) -> Gate:
+    return Gate(
+        GateKind.PHRASE,
+        GIVE_UP_PHRASE,
+        f"{_describe_return(list_hosts_that_could_serve(decision, context))} Restore without them?",
+        facts=(
+            ("Given up", "whatever clients have written since this was planned"),
+            ("To keep it", "stop and abandon this run, and switch the hosts on"),
+        ),
+        action="Restore",
+        accepts={RETURN_ACCEPTED: True},
+    )
 
 
 # -- Old data that the watch does not move by itself
@@ -94,7 +173,7 @@ def _read_old_data(context: StepContext, decision: RestoreTargets) -> dict[Contr
         host = view.find_host(node.host)
         if host is None or not is_host_reachable(host) or not host.access_method.has_host_access:
             continue
-        if is_claimed_by_recovery_host(view, decision, node):
+        if is_claimed(context, decision, node):
             continue
         data = read_host_data(context, get_ssh_runner(context, node.host), decision, node)
         if data.find_old(node.member_directory) or any(old.is_open for old in data.old_directories):
@@ -129,7 +208,7 @@ def make_old_data_gate(context: StepContext, decision: RestoreTargets) -> Gate:
     hosts = join_with_and([node.host for node in found])
     return Gate(
         GateKind.PHRASE,
-        "give up the old cluster",
+        GIVE_UP_PHRASE,
         f"etcd has run with the old data on {hosts} since the restore. Stop it, and continue?",
         facts=(
             ("Given up", "whatever clients have written to the old cluster since; its data is moved aside"),
@@ -173,14 +252,14 @@ def make_wait_for_returned_step(decision: RestoreTargets) -> Step:
 
 
 def _list_awaited(context: StepContext, decision: RestoreTargets) -> list[ControlPlaneNode]:
-    """List the hosts that had a member and still answer. A rebuilt one needs a replacement."""
+    """List the hosts that have a member, or had one and still answer. A rebuilt one needs a replacement."""
     view = context.view()
     records = read_records(decision, context.get_watched())
     member_names = {row.member.name for row in assess_cluster(view).health.members}
     return [
         node
         for node, record in records.items()
-        if (record.moved_to or record.has_old_data or node.node in member_names) and _is_on(view, node)
+        if node.node in member_names or ((record.moved_to or record.has_old_data) and _is_on(view, node))
     ]
 
 
