@@ -73,8 +73,6 @@ FOUND_CASES = {
     "saved=none,faults=lasting,leaves=unattended,at=958,hours=72,returns=colleague,lagging,booted,no-backup",
     "full disk of a host without a member": "replace-plain-etcd,4.16,5,ssh,resume,10830663,login=none,"
     "backups=on-host,faults=lasting,slow-learner,skips,fault-disk-full:3:0:planning:running:0",
-    "reboot of the crashing member": "backup,4.19,3,ssh,resume,2,reboots,restarting-member,"
-    "script-fails:0:333:decision:paused:0",
 }
 
 

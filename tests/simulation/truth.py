@@ -62,7 +62,7 @@ def read_facts(cluster):
         frozenset(
             name for name in voters.values() if name not in serving and not is_restarting(cluster, name)
         ),
-        frozenset(host.name for host in hosts if _is_in_restart_loop(host)),
+        frozenset(host.name for host in hosts if host.restart_exit_code is not None),
         frozenset(host.name for host in hosts if host.pods.get("kube-apiserver") in api_pods),
         frozenset(kind for _, kind in state.alarms) if state else frozenset(),
         frozenset(name for name, node in nodes.items() if _is_updating(node)),
@@ -84,11 +84,6 @@ def _is_silent(cluster, host):
         return not host.is_on
     others = (other for other in list_live_hosts(cluster) if not other.ssh_fault)
     return host.is_partitioned or not host.is_etcd_listening or all(other.is_partitioned for other in others)
-
-
-def _is_in_restart_loop(host):
-    """Until the first run after a boot or a rollout has ended, the next crash is a fault of the future."""
-    return host.restart_exit_code is not None and not (host.is_etcd_running and host.etcd.attempt == 0)
 
 
 def _can_run_member(host):
