@@ -17,6 +17,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.probes.container_exits import describe_exit, explain_usual_exit, is_failed_run
 from etcdtui.model.cluster.probes.probe import ContainerInfo, StartupPhase
+from etcdtui.model.cluster.probes.restart_loop import CLEAN_EXIT_CODES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.openshift.api_objects import NAMESPACE, PODS_PATH
@@ -32,7 +33,7 @@ from etcdtui.text import sanitize
 
 CRASH_LOOP_EXITS = 3  # the kubelet's next start often succeeds, and a question ends an unattended run
 READ_INTERVAL = 5.0
-READ_TIMEOUT = 15.0
+READ_TIMEOUT = 35.0  # three calls of crictl
 STARTUP_SECONDS = 30.0  # by then, the log of a container shows what it waits for
 
 
@@ -198,13 +199,20 @@ class PodWatch:
         # An API server that started before etcd was back exits for that reason alone.
         happened_at = run.finished if watched.pod == "etcd" else run.started
         is_new = (happened_at or 0.0) >= math.floor(pod.wait_started_at)
-        is_fatal = watched.ends_outage and is_failed_run(run) and (is_new or watched.pod == "etcd")
+        has_failed = is_failed_run(run) and run.exit_code is not None  # unread, it may only have been stopped
+        is_fatal = (
+            watched.ends_outage and has_failed and (is_new or (watched.pod == "etcd" and run is newest))
+        )
         if not (is_new or is_fatal):
             return _Report(f"Earlier, {subject} {describe_exit(run)}" if run is newest else startup)
         message = f"{subject} {describe_exit(run)}"
-        if not watched.ends_outage and not _has_vote(view, node) and (usual := explain_usual_exit(run)):
-            return _Report(Advice(message, f"That is usual {usual}.", startup))
-        is_loop = run is newest and run.attempt + 1 >= CRASH_LOOP_EXITS
+        if not watched.ends_outage and not _has_vote(view, node):
+            if usual := explain_usual_exit(run):
+                return _Report(Advice(message, f"That is usual {usual}.", startup))
+            has_failed = has_failed and (bool(run.last_lines) or run.reason == "OOMKilled")
+        # The count includes the pod's earlier reboots, so this exit has to be a crash as well.
+        is_crash = has_failed and run.exit_code not in CLEAN_EXIT_CODES
+        is_loop = is_crash and run is newest and run.attempt + 1 >= CRASH_LOOP_EXITS
         if is_fatal or (is_loop and watched.is_needed(node)):
             return _Report(message, is_failure=True, log_command=pod.read_log(run))
         return _Report(Advice(message, startup), is_failure=True)

@@ -1,6 +1,7 @@
 """A container exits while a step waits for its pod or its member."""
 
 from fnmatch import fnmatchcase
+from functools import partial
 
 import pytest
 
@@ -15,6 +16,7 @@ from etcdtui.procedures.pod_watch import PodWatch
 from etcdtui.procedures.registry import load_builder
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.states import StepState, UserChoice
+from tests.sim import pod_scripts
 from tests.sim.api_pods import LAST_LINES
 from tests.sim.cluster import NODE_1, NODE_2
 from tests.sim.program import Etcdtui
@@ -170,3 +172,57 @@ def test_usual_exits_of_a_joining_etcd_are_shown_and_stop_no_run(simulate, line,
     assert cluster.voting_hosts == ALL_NODES
     exits = [text for text in user.awaited if f"etcd on {NODE_2} exited" in text]
     assert exits and all("That is usual" in text for text in exits)
+
+
+@CI
+def test_restore_pod_that_runs_again_after_its_cure_leads_to_no_undo(simulate):
+    cluster, etcdtui = simulate(lose_quorum, release="4.19")
+    host = cluster.hosts[NODE_1]
+    host.start_script_error = LINE
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1))
+    host.start_script_error = ""
+    cluster.advance_until(lambda: host.is_etcd_answering)
+    host.etcd.ignores_clients = True  # as while it loads a large database
+    etcdtui.wait(20)
+    step = assess(etcdtui).next_steps[0]
+    assert step.kind is NextStepKind.MANUAL and "It has been started again." in step.message
+
+
+@CI
+def test_resumed_run_does_not_fail_on_the_exit_that_has_been_cured(simulate):
+    cluster, etcdtui = simulate(lose_quorum, release="4.19")
+    host, plan = cluster.hosts[NODE_1], etcdtui.plan_quorum_restore(host=NODE_1)
+    break_pod = partial(setattr, host, "start_script_error", LINE)
+    etcdtui.run(plan, User().at(step_keys.STOP_API_SERVERS_AGAIN, StepState.DONE, break_pod))
+    host.start_script_error = ""
+    cluster.advance_until(lambda: host.is_etcd_running)
+    etcdtui.resume(plan, user := leave_after("usual etcd"))
+    assert StepState.FAILED not in {q.state for q in user.questions} and cluster.voting_hosts == [NODE_1]
+
+
+@CI
+def test_stopped_container_whose_exit_code_is_not_read_is_no_failure(simulate, monkeypatch):
+    cluster, etcdtui = simulate(lose_quorum, release="4.19")
+    monkeypatch.setattr(pod_scripts, "format_container", lambda _, run, *rest: [f"container {run.id}"])
+    user = leave_after("usual etcd").at(
+        "usual etcd", StepState.VERIFYING, lambda: cluster.hosts[NODE_1].end_etcd(143)
+    )
+    etcdtui.run(etcdtui.plan_quorum_restore(host=NODE_1), user)
+    assert cluster.voting_hosts == [NODE_1] and "usual etcd" not in {q.step for q in user.questions}
+
+
+@CI
+def test_usual_exits_whose_log_is_not_read_do_not_stop_the_run(simulate, monkeypatch):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    host, format_container = cluster.hosts[NODE_2], pod_scripts.format_container
+
+    def fail_five_times():
+        is_early = host.data is None and host.etcd.attempt < 5
+        host.start_script_error = "could not find local cluster id" if is_early else ""
+
+    def omit_log(*args):
+        return [*(line for line in format_container(*args) if not line.startswith("log")), "logged 124"]
+
+    cluster.observers.append(fail_five_times)
+    monkeypatch.setattr(pod_scripts, "format_container", omit_log)
+    etcdtui.complete(etcdtui.plan_restore(host=NODE_1))

@@ -78,6 +78,9 @@ class Situation:
         read_view = self.monitor.view
         self.monitor.view = lambda: replace(read_view(), **changes)
 
+    def alter_history(self, **changes):
+        self._history = replace(self._history, **changes)
+
     def alter_output(self, old, new):
         """Replace this text in the output of every command."""
 

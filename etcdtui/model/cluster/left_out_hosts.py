@@ -1,4 +1,4 @@
-"""The hosts that were off during a restore and have no member since, and their way back into the cluster."""
+"""The hosts that were off during a restore and have no member since, and how they join again."""
 
 from __future__ import annotations
 

@@ -39,6 +39,7 @@ _MIN_PROBE_KILLS = 2
 _MIN_PROBE_RECOVERY_SECONDS = 300.0  # A failing probe takes minutes to stop etcd.
 _SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may have failed to start, after a wait for its peers.
 _MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
+_MIN_WORKING_SECONDS = 30.0
 _RECENT_CRASH_SECONDS = 900.0
 _MAX_RECURRENCE_SECONDS = 43200.0  # A rarer crash is unlikely to meet a reboot.
 _SAME_INCIDENT_SECONDS = 3600.0  # between crashes of two members
@@ -84,7 +85,8 @@ class _Restart:
     ended_at: float  # by the host's clock
     previous_run: float
     uptime: float
-    is_routine: bool  # a reboot, a wait to join, or a fault that is known to be over
+    is_routine: bool  # a reboot, or a wait to join
+    seems_cured: bool  # this start has got past the fault that ended the previous run
 
     @property
     def was_asked_to_stop(self) -> bool:
@@ -251,8 +253,10 @@ def diagnose_slow_loop(evidence: Evidence) -> Diagnosis | None:
     The warning lasts for minutes too, so this rule follows those for the faults that have a repair.
     """
     restart = _find_last_restart(evidence)
-    if restart is None or not evidence.row.is_voting or restart.is_routine or restart.previous.failed_probe:
+    if restart is None or not evidence.row.is_voting or restart.is_routine or restart.seems_cured:
         return None
+    if restart.previous.probe_kills >= _MIN_PROBE_KILLS:
+        return None  # the rule for fast loops has judged it
     run = restart.previous_run
     margin = _SHORT_RUN_SECONDS if restart.was_asked_to_stop else run
     if (
@@ -268,7 +272,13 @@ def diagnose_slow_loop(evidence: Evidence) -> Diagnosis | None:
 def describe_recent_crash(evidence: Evidence) -> str:
     """Return a clause about a crash that may recur, although it shows no loop yet, or ""."""
     restart = _find_last_restart(evidence)
-    if restart is None or restart.is_routine or not restart.container.attempt:
+    if restart is None or not restart.container.attempt:
+        return ""
+    # After a short run, a successful start suggests that the cause is gone, but does not prove it.
+    may_recur = (
+        restart.container.attempt >= MIN_LOOP_RESTARTS and restart.previous_run >= _MIN_WORKING_SECONDS
+    )
+    if restart.is_routine or (restart.seems_cured and not may_recur):
         return ""
     if restart.was_asked_to_stop and not restart.previous.failed_probe:
         return ""
@@ -294,12 +304,11 @@ def _find_last_restart(evidence: Evidence) -> _Restart | None:
     previous_run = previous.finished - previous.started
     # A successful start shows nothing about a fault that takes time to end etcd, such as a lack of memory.
     may_recur = previous.exit_code not in CLEAN_EXIT_CODES and previous_run > _SHORT_RUN_SECONDS
-    is_routine = (
-        previous.startup is not StartupPhase.FINISHED
-        or (previous.is_cause_resolved and not may_recur)
-        or _has_booted_since(evidence, previous.finished)
+    seems_cured = previous.is_cause_resolved and not may_recur
+    is_routine = previous.startup is not StartupPhase.FINISHED or _has_booted_since(
+        evidence, previous.finished
     )
-    return _Restart(container, previous, previous.finished, previous_run, uptime, is_routine)
+    return _Restart(container, previous, previous.finished, previous_run, uptime, is_routine, seems_cured)
 
 
 def _diagnose_loop(evidence: Evidence, restart: _Restart) -> Diagnosis | None:

@@ -22,10 +22,10 @@ def check_left_out_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[F
         return
     names = [sanitize(node.name, 100) for node in nodes]
     pronoun = "it" if len(names) == 1 else "them"
-    way_back, caution = advise_switching_on(view, names), ""
+    rejoining, caution = advise_switching_on(view, names), ""
     if parse_version(view.openshift.version) is None:
-        caution = f"Keep {pronoun} off. The way back depends on OpenShift's release, which is unknown."
-    elif not way_back:
+        caution = f"Keep {pronoun} off. What to do next depends on OpenShift's release, which is unknown."
+    elif not rejoining:
         caution = f"Keep {pronoun} off, and replace {pronoun}."
     elif not health.all_voters_healthy or health.violations:
         caution = f"Keep {pronoun} off until the members are healthy."
@@ -44,8 +44,8 @@ def check_left_out_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[F
         f"{join_with_and(names)} may still have {data}.",
         make_rows("State", "down, and without a member")
         + make_rows("Risk", risk if is_dangerous else "")
-        + make_rows("Afterwards", way_back if caution else ""),
-        None if caution else make_manual_step(way_back),
+        + make_rows("Afterwards", rejoining if caution else ""),
+        None if caution else make_manual_step(rejoining),
         caution=caution,
     )
 

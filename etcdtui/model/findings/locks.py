@@ -158,27 +158,33 @@ def _make_failed_pod_step(run: SharedRun, pod: FailedRestorePod, resume: str) ->
     problem = FindingCode.LOCK_LEFT if lock.is_interrupted else FindingCode.LOCK_HELD
     undo = view.hints.format_write_key(WriteKey.UNDO_RESTORE, view.read_only)
     if lock.recovery_key is not None:
-        key, way_back = WriteKey.UNDO_RESTORE, cite_hint("Undo the restore", undo)
+        key, undo_advice = WriteKey.UNDO_RESTORE, cite_hint("Undo the restore", undo)
     else:
         key = WriteKey.RESUME
-        way_back = cite_hint("Have its owner stop and undo the restore, or take it over to do that", resume)
+        undo_advice = cite_hint(
+            "Have its owner stop and undo the restore, or take it over to do that", resume
+        )
     undo_step = NextStep(
         NextStepKind.UNDO if key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME,
-        way_back,
+        undo_advice,
         command=view.hints.format_command(key),
         problem=problem,
     )
     failure = f"The restore pod on {name} {describe_exit(pod.run)}"
     if not pod.can_start_again:
-        return replace(undo_step, message=Advice(failure, "That pod cannot start a second time.", way_back))
+        return replace(
+            undo_step, message=Advice(failure, "That pod cannot start a second time.", undo_advice)
+        )
     host, command = pod.node.host.name if pod.node.host else name, f"sudo crictl logs {pod.run.id[:13]}"
     message = Advice(
         failure,
-        "Fix what its log names, and the kubelet starts it again:",
+        "It has been started again. If etcd does not answer soon, fix what that log names:"
+        if pod.is_starting_again
+        else "Fix what its log names, and the kubelet starts it again:",
         ShellCommand(command, host),
         cite_hint("Then continue the restore", resume) if lock.is_interrupted else "",
         "If it cannot be fixed, the restore has to be undone.",
-        way_back,
+        undo_advice,
     )
     return NextStep(
         NextStepKind.MANUAL,

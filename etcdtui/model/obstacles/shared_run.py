@@ -18,7 +18,7 @@ from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.operators.open_items import find_restore_pods, list_hosts_without_pod
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.probes.container_exits import list_failed_runs
-from etcdtui.model.cluster.probes.probe import ContainerInfo
+from etcdtui.model.cluster.probes.probe import ContainerInfo, HostInspection
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
@@ -32,6 +32,7 @@ class FailedRestorePod:
     node: ClusterNode
     run: ContainerInfo
     can_start_again: bool  # the pod that restores a backup refuses the data that it has written itself
+    is_starting_again: bool
 
 
 @dataclass(frozen=True, eq=False)
@@ -88,8 +89,9 @@ class SharedRun:
             kind = find_restore_pods(self.view).get(node.name)
             probe = self.view.probes.get(node.row.member.id) if node.row and not node.row.is_running else None
             if kind and probe and probe.own_host and (runs := list_failed_runs(probe.own_host)):
-                has_data = probe.own_host.data is not None and probe.own_host.data.present
-                return FailedRestorePod(node, runs[0], not (kind is RestorePod.BACKUP and has_data))
+                latest = probe.own_host.latest_container
+                is_blocked = kind is RestorePod.BACKUP and _has_earlier_data(probe.own_host)
+                return FailedRestorePod(node, runs[0], not is_blocked, bool(latest and latest.is_running))
         return None
 
     def holds_back_cure(self, name: str, problem: str) -> bool:
@@ -219,3 +221,13 @@ def _list_names(node: ClusterNode) -> tuple[str, ...]:
 
 def _share_a_host(names: tuple[str, ...], others: tuple[str, ...]) -> bool:
     return any(name and other and is_same_host(name, other) for name in names for other in others)
+
+
+def _has_earlier_data(host: HostInspection) -> bool:
+    """Return whether there is data that the container which is running now has not written."""
+    data, latest = host.data, host.latest_container
+    if data is None or not data.present:
+        return False
+    if latest is None or not latest.is_running:
+        return True
+    return data.database_written_at is not None and data.database_written_at < int(latest.started or 0)

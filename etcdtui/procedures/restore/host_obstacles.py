@@ -13,8 +13,10 @@ from etcdtui.model.advice.risks import AcceptableRisk, list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.obstacles.obstacle import Action, Obstacle, find_blocker
 from etcdtui.model.obstacles.table import list_obstacles
+from etcdtui.procedures.container_runtime import LATE_RUNTIME_ADVICE
 from etcdtui.procedures.restore.surveying.survey_data import find_member_on_host, is_host_reachable
 
 
@@ -52,6 +54,12 @@ def make_refusal(view: ClusterView, obstacle: Obstacle) -> NotAllowed:
     hint = Advice(punctuate(cure.instruction), "Then plan again.") if cure else obstacle.hint
     if obstacle.diagnosis and obstacle.diagnosis.based_on_timeout:
         hint = Advice("A busy host answers late, so first plan again in a minute.", hint)
+        if obstacle.diagnosis.cause is Cause.RUNTIME_DOWN:
+            hint = Advice(
+                LATE_RUNTIME_ADVICE,
+                "Then plan again. If it never answers, see",
+                view.hints.format_help_command("safety"),
+            )
     elif len(view.hosts) > 1:
         hint = Advice(hint, "If it cannot be repaired, power the host off.")
     message = add_disk_contents(obstacle.sentence, view, obstacle.diagnosis)

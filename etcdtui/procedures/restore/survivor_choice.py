@@ -152,8 +152,11 @@ def _find_earliest_last_write(survey: Survey, survivor: Survivor) -> float | Non
         for other in survey.survivors
         if other.is_usable
     ]
+    # A backup that was taken during the outage is dated long after its last write.
     copies += [
-        (backup.member_ids, backup.revision or 0, backup.taken_at) for backup in list_own_backups(survey.view)
+        (backup.member_ids, backup.revision or 0, backup.taken_at)
+        for backup in list_own_backups(survey.view)
+        if not backup.dirty and backup.revision != survivor.revision
     ]
     times = (
         written_at

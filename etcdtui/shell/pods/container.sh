@@ -4,7 +4,7 @@
 . ../common/crictl.sh
 . ../common/container_logs.sh
 
-limit=5 id=$1
+limit=10 id=$1
 printf 'container %s\n' "$id"
 run_crictl "$limit" inspect "$id" 2>/dev/null |
   grep -E '^ {2,8}"(attempt|createdAt|startedAt|finishedAt|exitCode|state|reason)": ' | head -n 24 |

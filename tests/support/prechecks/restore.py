@@ -223,6 +223,11 @@ def start_etcd_of_off_host(situation):
     run_pod(host, "etcd", host.data)
 
 
+def record_return_of_old_cluster(situation):
+    """The host is off again, so only the watch knows."""
+    situation.alter_history(watched={NODE_3: {"has_old_data": True, "has_run": True, "had_quorum": True}})
+
+
 def add_member_on_new_host(situation):
     learner = Member(
         0xB9, "masternode5", ("https://192.168.50.14:2380",), ("https://192.168.50.14:2379",), learner=True
@@ -295,6 +300,7 @@ COMMON_FAULTS = {
         *INSTALLERS,
         *OTHER_HOST,
         *OFF_HOST,
+        record_return_of_old_cluster,
         *SAFETY_COPY,
     ),
     "guard off": (

@@ -87,7 +87,7 @@ def test_member_between_two_probe_kills_is_not_a_candidate_for_replacement():
         pytest.param(make_probe(host_uptime=35), id="second reboot"),
         pytest.param(make_probe(host_uptime=35, exit_code=255), id="second power cut"),
         pytest.param(make_probe(restarts=40, run=86400), id="old count"),
-        pytest.param(make_probe(run=600, failed_probe="liveness", probe_kills=1), id="one probe kill"),
+        pytest.param(make_probe(restarts=1, run=600, failed_probe="liveness", probe_kills=1), id="one kill"),
         pytest.param(make_probe(uptime=400, **PROBE_KILLS), id="cured"),
         pytest.param(make_probe(run=300, uptime=700, exit_code=2), id="crashes that have ended"),
         pytest.param(make_probe(run=600, uptime=800), id="restarts that have ended"),
@@ -155,6 +155,17 @@ def test_voter_that_keeps_ending_after_minutes_is_no_dependable_vote(exit_code, 
 def test_successful_start_does_not_disprove_a_logged_fault_that_took_minutes():
     probe = make_probe(run=300, exit_code=2, is_cause_resolved=True)
     assert assess_cluster(make_healthy_view().add_probe(0xA3, probe)).dependable_quorum.fault_tolerance == 0
+
+
+def test_loop_counts_although_the_journal_reaches_back_to_only_one_probe_kill():
+    probe = make_probe(run=300, exit_code=137, failed_probe="liveness", probe_kills=1)
+    assert assess_cluster(make_healthy_view().add_probe(0xA3, probe)).dependable_quorum.fault_tolerance == 0
+
+
+def test_repeated_short_runs_whose_cause_seems_gone_are_a_warning_before_a_reboot():
+    view = make_healthy_view().add_probe(0xA3, make_probe(run=100, exit_code=2, is_cause_resolved=True))
+    warnings = (o.sentence for o in check_take_down(view, 0xA2).obstacles if o.kind is ObstacleKind.WARNING)
+    assert any("after a crash" in sentence for sentence in warnings)
 
 
 def test_slow_loop_does_not_hide_a_stopped_kubelet():
