@@ -67,6 +67,8 @@ def test_every_past_is_drawn_and_read_back_from_its_text():
 FOUND_CASES = {
     "stopped kubelet of a learner": "enter-outage,4.19,3,ssh,resume,10910098,login=none,backups=in-store,"
     "faults=lasting,learner,chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0",
+    "stopped kubelet of a member that never started": "replace-plain-etcd,4.16,3,ssh,resume,20200455,"
+    "login=none,backups=in-store,saved=outdated,faults=lasting,fault-kubelet:3:0:planning:running:0",
     "rollout before the reboot": "maintenance,4.16,3,ssh,abandon,10900193,login=new-token,saved=none,"
     "faults=lasting,rollout-starts:0:497:decision:paused:0",
     "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"

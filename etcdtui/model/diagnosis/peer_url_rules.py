@@ -81,6 +81,9 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         summary = f"the new member on {node.name} has no manifest, and keeps other nodes from joining"
         step = advise_returning_manifest(node)
         return Diagnosis(Cause.MANIFEST_MISSING, summary, reasons, Confidence.CERTAIN, step, is_manual=True)
+    if node and evidence.probe.own_host and evidence.kubelet_problem:
+        summary = f"the new member on {node.name} cannot start: its kubelet {evidence.kubelet_problem}"
+        return Diagnosis(Cause.KUBELET_STOPPED, summary, reasons, Confidence.CERTAIN)
     unstarted = platform.seen_etcd_operator.find_condition("EtcdMembersProgressing")
     since = unstarted.changed_at if unstarted and unstarted.status == "True" else None
     seconds_waited = evidence.view.now - since if since else count_quiet_seconds(evidence.view)
