@@ -69,6 +69,10 @@ FOUND_CASES = {
     "faults=lasting,learner,chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0",
     "stopped kubelet of a member that never started": "replace-plain-etcd,4.16,3,ssh,resume,20200455,"
     "login=none,backups=in-store,saved=outdated,faults=lasting,fault-kubelet:3:0:planning:running:0",
+    "newest backup with a copy that a restore found damaged": "restore-again,4.19,3,ssh,resume,20201263,"
+    "login=dead-balancer,faults=lasting,update=minor,learner,booted,two-backups,slow-link,"
+    "fault-disk-full:2:0:planning:running:0,host-off:2:20:before:left:200,backups-damaged:0:20:before:paused:0,"
+    "fault-not-mounted:1:20:before:running:0,script-fails:0:161:question:killed:20",
     "rollout before the reboot": "maintenance,4.16,3,ssh,abandon,10900193,login=new-token,saved=none,"
     "faults=lasting,rollout-starts:0:497:decision:paused:0",
     "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"

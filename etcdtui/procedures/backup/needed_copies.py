@@ -74,7 +74,7 @@ def _find_newest_copies(
     """Yield the copies of the newest backup, unless one that stays is known to be readable.
 
     The newest verified one is needed too. So is the next older one if a backup is packed, encrypted
-    everywhere, or damaged on this machine, because its size then says nothing.
+    everywhere, or has a damaged copy, because its size then says nothing.
     """
     unavailable = find_unavailable_locations(view)
     has_plausible_backup = False
@@ -92,7 +92,9 @@ def _find_newest_copies(
             return
         unread_locations = tuple(dict.fromkeys(copy.location for copy in staying))
         yield from (NeededCopy(backup, copy, "", unread_locations) for copy in leaving if not copy.encrypted)
-        plain = [copy for copy in (*leaving, *staying) if not (damaged or copy.encrypted or copy.is_packed)]
+        if damaged or any(copy.damage for copy in backup.copies):
+            continue
+        plain = [copy for copy in (*leaving, *staying) if not (copy.encrypted or copy.is_packed)]
         if any(copy.is_verified for copy in plain):
             return
         has_plausible_backup = has_plausible_backup or bool(plain)
