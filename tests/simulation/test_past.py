@@ -73,6 +73,10 @@ FOUND_CASES = {
     "login=dead-balancer,faults=lasting,update=minor,learner,booted,two-backups,slow-link,"
     "fault-disk-full:2:0:planning:running:0,host-off:2:20:before:left:200,backups-damaged:0:20:before:paused:0,"
     "fault-not-mounted:1:20:before:running:0,script-fails:0:161:question:killed:20",
+    "old server that registers again before its Machine is deleted": "replace-metal-new,4.22,3,api,undo,"
+    "20301513,saved=none,faults=lasting,any-fault,ipv6,misleading-names,wrong-inspection,"
+    "fault-kubelet:2:0:planning:running:0,guard-turned-on:0:119:decision:paused:200,"
+    "repaired-by-hand:0:569:change:paused:0",
     "rollout before the reboot": "maintenance,4.16,3,ssh,abandon,10900193,login=new-token,saved=none,"
     "faults=lasting,rollout-starts:0:497:decision:paused:0",
     "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"

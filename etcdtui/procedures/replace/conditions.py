@@ -19,7 +19,7 @@ from etcdtui.model.advice.outage import OUTAGE_LABEL, OUTAGE_PHRASE, describe_ou
 from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.obstacles.obstacle import Action
-from etcdtui.model.sources.unknown import list_unknown
+from etcdtui.model.sources.unknown import is_absent, list_unknown
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.conditions import StepSelector, evaluate_check, refuse_as_unknown
@@ -145,9 +145,9 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
         releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
     is_accepted = any(risk.key == Refusal.OUTAGE for risk in replacement.accept)
     if not (is_accepted or has_unrecorded_outage(replacement)):  # either way, the plan has announced it
-        yield Condition(
-            "no outage", _check_no_outage(decisions), releasing, reconfirm=_make_outage_gate(decisions)
-        )
+        gate, emptied = _make_outage_gate(decisions), steps.select(Effect.DELETES_EMPTY_MACHINE)
+        yield Condition("no outage", _check_no_outage(decisions), releasing, reconfirm=gate)
+        yield Condition("no outage", _check_no_outage_by_machine(decisions), emptied, reconfirm=gate)
 
 
 def _forecast_own_outage(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
@@ -165,6 +165,14 @@ def _check_no_outage(context: StepContext, decisions: Sequence[ReplaceDecision])
     if forecast := _forecast_own_outage(context, decisions):
         return CheckResult(False, forecast.cause, code=Refusal.OUTAGE)
     return CheckResult(True, "No rollout can reach the voters.")
+
+
+@deferred
+def _check_no_outage_by_machine(context: StepContext, decisions: Sequence[ReplaceDecision]) -> CheckResult:
+    """The old host can have registered again before it was switched off. Its Machine deletes that Node."""
+    if is_absent(context.view().platform.find_node(decisions[0].target.name)):
+        return CheckResult(True, "The old node is gone.")
+    return _check_no_outage(decisions)(context)
 
 
 @deferred
