@@ -119,6 +119,7 @@ class Cluster:
         # It is kept out of the watch list, because procedures wait for the polls of those watchers.
         self._prometheus = PrometheusWatcher(config, self._state, self.get_login_client)
         self._profile_lock = threading.Lock()
+        self._loop_runs: dict[int, float] = {}  # by member ID
         self._router_lock = threading.Lock()
         self._router: ApiRouter | None = None
 
@@ -284,10 +285,12 @@ class Cluster:
     ) -> MemberProbeResult:
         """Probe a member. See ``MemberProber.probe_member``."""
         # imported late to speed up startup
+        from etcdtui.monitoring.crash_memory import add_earlier_loop
         from etcdtui.monitoring.member_probe import MemberProber
 
         prober = MemberProber(self, self._selector.list_usable_hosts, self._clock, self.collect_profile)
-        return prober.probe_member(member_id, on_progress)
+        probe = prober.probe_member(member_id, on_progress)
+        return add_earlier_loop(self._loop_runs, self.view(), member_id, probe)
 
     def collect_profile(self) -> None:
         """Take a profile and add it to the view. Blocks. Callers at about the same time share one profile."""

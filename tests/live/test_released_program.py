@@ -22,7 +22,7 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Ending
+from etcdtui.procedures.states import Ending, StepState
 from tests.live.lab_client import LabClient
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
@@ -37,7 +37,7 @@ from tests.live.replacement_runs import (
 from tests.live.ssh_only import monitor_over_ssh, write_ssh_only_config
 from tests.support.labs.restore_runs import PhraseTypingRun, read_wanted_keys, run_lab_etcdctl
 from tests.support.releases import extract_release
-from tests.support.waiting import WAIT_TIMEOUT
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -308,6 +308,31 @@ def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released
             run_released_program(released, monitor, state, "quorum-restore", **options)["step"] == "by hand"
         )
         finish_restore(monitor, state)
+        assert read_wanted_keys(monitor) == {"/wanted/before"}
+
+
+@with_release("0.8.0")
+def test_restore_that_did_not_watch_its_hosts_is_finished_while_they_come_back(released, state, tmp_path):
+    with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
+        run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+        lab.run_action("quorum-loss")
+        monitor.wait_until(lambda observed: observed.health.level is HealthLevel.NO_QUORUM)
+        assert (
+            run_released_program(released, monitor, state, "quorum-restore", until=("api", "done"))["step"]
+            == "api"
+        )
+        _, plan = resume_interrupted_run(monitor, state)
+
+        def switch_on():
+            lab.run_action("quorum-back")
+            poll_until(lambda: any(moved in getattr(event, "message", "") for event in list(run.events)))
+
+        moved = "masternode2 and masternode3 came back. Their old data was moved aside"
+        hooks = {("guard off", StepState.RUNNING): switch_on}
+        run = PhraseTypingRun(monitor, plan, Journal(state / "journal"), hooks)
+        finished = run.run()
+        assert finished.ending is Ending.DONE and moved in finished.message, finished.message
+        monitor.wait_until(lambda observed: observed.health.quorum.healthy == 3)
         assert read_wanted_keys(monitor) == {"/wanted/before"}
 
 

@@ -77,6 +77,10 @@ FOUND_CASES = {
     "20301513,saved=none,faults=lasting,any-fault,ipv6,misleading-names,wrong-inspection,"
     "fault-kubelet:2:0:planning:running:0,guard-turned-on:0:119:decision:paused:200,"
     "repaired-by-hand:0:569:change:paused:0",
+    "reboot of the crashing member": "backup,4.19,3,ssh,resume,2,reboots,restarting-member,"
+    "script-fails:0:333:decision:paused:0",
+    "reboot of a member with long runs": "backup,4.19,3,api,abandon,20301811,backups=on-host,uptime=600,"
+    "update=patch,reboots,restarting-member,script-fails:0:702:change:paused:200",
     "rollout before the reboot": "maintenance,4.16,3,ssh,abandon,10900193,login=new-token,saved=none,"
     "faults=lasting,rollout-starts:0:497:decision:paused:0",
     "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"

@@ -546,6 +546,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     host_rules.diagnose_runtime_down,
     diagnose_stopped_kubelet,
     exit_rules.diagnose_slow_loop,
+    exit_rules.diagnose_earlier_loop,
     partial(_find_host_condition, Cause.CLOCK_SKEW),
     slow_rules.diagnose_slowness,
     _diagnose_catching_up,

@@ -269,6 +269,36 @@ def diagnose_slow_loop(evidence: Evidence) -> Diagnosis | None:
     return _diagnose_loop(evidence, restart)
 
 
+def diagnose_earlier_loop(evidence: Evidence) -> Diagnosis | None:
+    """Detect a voter that has not yet shown that a reboot or a rollout has ended its loop."""
+    run, uptime = evidence.probe.earlier_loop_run, evidence.container_uptime
+    if not run or uptime is None or not evidence.row.is_voting or not evidence.is_container_running:
+        return None
+    restart = _find_last_restart(evidence)
+    if restart and not restart.is_routine and restart.container.attempt >= MIN_LOOP_RESTARTS:
+        return None  # the other rules have the evidence again
+    remaining = min(2 * run, MAX_LOOP_RUN_SECONDS) - uptime
+    if remaining <= 0:
+        return None
+    return Diagnosis(
+        Cause.CRASH_LOOP,
+        f"etcd on {evidence.name} kept ending before its pod was restarted, and may do so again",
+        (EvidenceRow("Runs", f"{format_duration(run)} before, and {format_duration(uptime)} so far"),),
+        step=f"Wait up to {format_duration(remaining)} to see whether it stays up",
+        command="",
+        advice=RecommendedAction.WAIT,
+    )
+
+
+def measure_loop_run(evidence: Evidence) -> float:
+    """Return how long a run of the member's loop lasts, or 0 if it has none or has outlived it."""
+    restart = _find_last_restart(evidence)
+    if restart and (diagnose_repeated_exits(evidence) or diagnose_slow_loop(evidence)):
+        return restart.previous_run
+    is_undecided = not evidence.is_container_running or diagnose_earlier_loop(evidence)
+    return evidence.probe.earlier_loop_run if is_undecided else 0.0
+
+
 def describe_recent_crash(evidence: Evidence) -> str:
     """Return a clause about a crash that may recur, although it shows no loop yet, or ""."""
     restart = _find_last_restart(evidence)

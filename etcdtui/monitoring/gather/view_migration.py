@@ -17,7 +17,7 @@ from etcdtui.model.cluster.platform import HostFacts, OperatorFacts
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
-from etcdtui.model.cluster.probes.probe import HostInspection
+from etcdtui.model.cluster.probes.probe import HostInspection, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.sources.origin import Origin
 from etcdtui.monitoring.gather.typed_json import NOT_SAVED
@@ -117,6 +117,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
     ),
     5: (
         Added(HostFacts, "former_members"),
+        Added(MemberProbeResult, "earlier_loop_run", 0.0),
         Added(HostInspection, "manifest_placed_at", None),
         Added(EtcdOperatorFacts, "has_other_overrides"),
     ),

@@ -270,6 +270,7 @@ class MemberProbeResult:
     host_evidence: HostEvidence | None = None  # collected only for a failed member
     unfinished: tuple[str, ...] = ()  # the results that were still outstanding when the probe ended
     api_server: ApiServerInspection | None = None  # on its host; only while the API is down beside etcd
+    earlier_loop_run: float = 0.0  # seconds that a run lasted in a loop that an earlier probe has shown
 
     @property
     def is_complete(self) -> bool:

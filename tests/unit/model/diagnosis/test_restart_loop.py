@@ -18,6 +18,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.model.obstacles.obstacle import ObstacleKind
 from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.crash_memory import add_earlier_loop
 from etcdtui.openshift.host.kubelet_kills import explain_exit
 from tests.support.clusters.api_facts import without_parts
 from tests.support.clusters.views import (
@@ -166,6 +167,20 @@ def test_repeated_short_runs_whose_cause_seems_gone_are_a_warning_before_a_reboo
     view = make_healthy_view().add_probe(0xA3, make_probe(run=100, exit_code=2, is_cause_resolved=True))
     warnings = (o.sentence for o in check_take_down(view, 0xA2).obstacles if o.kind is ObstacleKind.WARNING)
     assert any("after a crash" in sentence for sentence in warnings)
+
+
+@pytest.mark.parametrize("erased", [{"restarts": 0}, {"host_uptime": 35}], ids=["rollout", "reboot"])
+def test_loop_is_remembered_until_the_member_has_run_twice_as_long(erased):
+    view, runs = make_healthy_view(), {}
+
+    def count_spare_votes(probe):
+        probe = add_earlier_loop(runs, view, 0xA3, probe)
+        return assess_cluster(view.add_probe(0xA3, probe)).dependable_quorum.fault_tolerance
+
+    assert count_spare_votes(make_probe(run=300, exit_code=2)) == 0
+    assert count_spare_votes(make_probe(run=10, uptime=30, **erased)) == 0
+    assert count_spare_votes(make_probe(run=10, uptime=601, restarts=0)) == 1
+    assert count_spare_votes(make_probe(run=10, uptime=30, **erased)) == 1
 
 
 def test_slow_loop_does_not_hide_a_stopped_kubelet():
