@@ -81,6 +81,9 @@ FOUND_CASES = {
     "script-fails:0:333:decision:paused:0",
     "reboot of a member with long runs": "backup,4.19,3,api,abandon,20301811,backups=on-host,uptime=600,"
     "update=patch,reboots,restarting-member,script-fails:0:702:change:paused:200",
+    "every wait for the successor is skipped": "replace-external,4.16,3,ssh,resume,20301975,login=new-token,"
+    "faults=lasting,any-fault,skips,ipv6,failing-installer,read-errors:3:0:planning:running:0,"
+    "worker-waits:0:715:decision:paused:0",
     "rollout before the reboot": "maintenance,4.16,3,ssh,abandon,10900193,login=new-token,saved=none,"
     "faults=lasting,rollout-starts:0:497:decision:paused:0",
     "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"

@@ -59,6 +59,12 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                 ),
             )
         new_members = [row.member for row in list_new_members(decisions[0], context.view())]
+        if not any(member.started and not member.learner for member in new_members):  # its wait was skipped
+            return CheckResult(
+                False,
+                "No new member has a vote, so the replacement is not done. Try again once it has, or abandon "
+                f"this run ({format_key(WriteKey.ABANDON)}) and take the cluster's next step.",
+            )
         backup = get_hint_style().format_instruction(WriteKey.BACKUP, "take a new one", read_only=False)
         result = CheckResult(
             True,
@@ -110,7 +116,7 @@ def _describe_replacement(
         removed = f", in place of {old_ids}" if old_ids else ""
         return f"{join_with_and(new_labels)} {state} again{removed}."
     verb = "was" if len(old_labels) == 1 else "were"
-    return f"{join_with_and(old_labels)} {verb} replaced by {join_with_and(new_labels) or 'no member yet'}."
+    return f"{join_with_and(old_labels)} {verb} replaced by {join_with_and(new_labels)}."
 
 
 def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepContext) -> Iterator[str]:
