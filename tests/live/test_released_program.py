@@ -17,6 +17,7 @@ from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.openshift import quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.procedures.engine.events import Notice, StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -322,15 +323,19 @@ def test_restore_that_did_not_watch_its_hosts_is_finished_while_they_come_back(r
             == "api"
         )
         _, plan = resume_interrupted_run(monitor, state)
-
-        def switch_on():
-            lab.run_action("quorum-back")
-            poll_until(lambda: any(moved in getattr(event, "message", "") for event in list(run.events)))
-
         moved = "masternode2 and masternode3 came back. Their old data was moved aside"
-        hooks = {("guard off", StepState.RUNNING): switch_on}
-        run = PhraseTypingRun(monitor, plan, Journal(state / "journal"), hooks)
-        finished = run.run()
+
+        class RunWithReturningHosts(PhraseTypingRun):
+            def _emit(self, event):
+                super()._emit(event)
+                if isinstance(event, StepChanged) and (event.step, event.state) == (
+                    "guard off",
+                    StepState.DONE,
+                ):
+                    lab.run_action("quorum-back")
+                    poll_until(lambda: any(isinstance(e, Notice) and moved in e.message for e in self.events))
+
+        finished = RunWithReturningHosts(monitor, plan, Journal(state / "journal")).run()
         assert finished.ending is Ending.DONE and moved in finished.message, finished.message
         monitor.wait_until(lambda observed: observed.health.quorum.healthy == 3)
         assert read_wanted_keys(monitor) == {"/wanted/before"}
