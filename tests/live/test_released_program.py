@@ -323,7 +323,9 @@ def test_restore_that_did_not_watch_its_hosts_is_finished_while_they_come_back(r
             == "api"
         )
         _, plan = resume_interrupted_run(monitor, state)
-        moved = "masternode2 and masternode3 came back. Their old data was moved aside"
+
+        def names_both(event):
+            return "masternode2" in event.message and "masternode3" in event.message
 
         class RunWithReturningHosts(PhraseTypingRun):
             def _emit(self, event):
@@ -333,10 +335,11 @@ def test_restore_that_did_not_watch_its_hosts_is_finished_while_they_come_back(r
                     StepState.DONE,
                 ):
                     lab.run_action("quorum-back")
-                    poll_until(lambda: any(isinstance(e, Notice) and moved in e.message for e in self.events))
+                    poll_until(lambda: any(isinstance(e, Notice) and names_both(e) for e in self.events))
 
         finished = RunWithReturningHosts(monitor, plan, Journal(state / "journal")).run()
-        assert finished.ending is Ending.DONE and moved in finished.message, finished.message
+        assert finished.ending is Ending.DONE and names_both(finished), finished.message
+        assert "came back" in finished.message and "old cluster" not in finished.message
         monitor.wait_until(lambda observed: observed.health.quorum.healthy == 3)
         assert read_wanted_keys(monitor) == {"/wanted/before"}
 
