@@ -44,7 +44,15 @@ def diagnose_old_cluster(evidence: Evidence) -> Diagnosis | None:
 
 def advise_stopping_old_cluster(view: ClusterView, violation: InvariantCheck) -> str:
     old_members, restored = join_with_and(violation.old_members), set(list_former_ids(view).values())
-    if all(host.link.problem for host in view.hosts if host.name in restored):
+    hosts = [host for host in view.hosts if host.name in restored]
+    # An undo or a person has stopped the restored cluster, perhaps in order to keep the old one.
+    if all(host.facts.value and "etcd-pod.yaml" not in host.facts.value.manifests for host in hosts):
+        return Advice(
+            f"The restored etcd on {join_with_and(sorted(restored))} has been stopped. Decide which cluster "
+            "has the data to keep before you start or stop either. See",
+            view.hints.format_help_command("cluster-faults"),
+        )
+    if all(host.link.problem for host in hosts):
         first = (
             f"Bring {join_with_and(sorted(restored))} back, which has the restored data. Only then power off "
             f"{old_members}, which may be the only cluster that works."
