@@ -156,6 +156,8 @@ def free_database_space(cluster):
 
 
 def renew_certificate(cluster, host):
+    for certificate in host.certificates.values():
+        vars(certificate).update(is_trusted=True, has_wrong_name=False)
     host.certificates["serving"].not_after = cluster.now + 365 * DAY
 
 

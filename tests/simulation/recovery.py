@@ -471,7 +471,10 @@ def _resume_pool(world):
     while world.lasting_cures:
         world.lasting_cures.pop()()
     world.let_operators_finish()
-    assessment = assess_cluster(world.etcdtui.wait(QUIET_SECONDS))
+    for _ in range(MAX_IDLE_ROUNDS):  # the step rightly waits for the end of a rollout
+        assessment = assess_cluster(world.etcdtui.wait(QUIET_SECONDS))
+        if not any(step.kind is NextStepKind.WAIT for step in assessment.next_steps):
+            break
     step = next((step for step in assessment.next_steps if step.problem == FindingCode.POOL_PAUSED), None)
     if not take_step(world, step):
         detail = " | ".join(finding.summary for finding in assessment.findings)

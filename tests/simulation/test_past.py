@@ -65,31 +65,12 @@ def test_every_past_is_drawn_and_read_back_from_its_text():
 
 
 FOUND_CASES = {
-    "stopped kubelet of a learner": "enter-outage,4.19,3,ssh,resume,10910098,login=none,backups=in-store,"
-    "faults=lasting,learner,chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0",
-    "stopped kubelet of a member that never started": "replace-plain-etcd,4.16,3,ssh,resume,20200455,"
-    "login=none,backups=in-store,saved=outdated,faults=lasting,fault-kubelet:3:0:planning:running:0",
-    "newest backup with a copy that a restore found damaged": "restore-again,4.19,3,ssh,resume,20201263,"
-    "login=dead-balancer,faults=lasting,update=minor,learner,booted,two-backups,slow-link,"
-    "fault-disk-full:2:0:planning:running:0,host-off:2:20:before:left:200,backups-damaged:0:20:before:paused:0,"
-    "fault-not-mounted:1:20:before:running:0,script-fails:0:161:question:killed:20",
-    "old server that registers again before its Machine is deleted": "replace-metal-new,4.22,3,api,undo,"
-    "20301513,saved=none,faults=lasting,any-fault,ipv6,misleading-names,wrong-inspection,"
-    "fault-kubelet:2:0:planning:running:0,guard-turned-on:0:119:decision:paused:200,"
-    "repaired-by-hand:0:569:change:paused:0",
     "reboot of the crashing member": "backup,4.19,3,ssh,resume,2,reboots,restarting-member,"
     "script-fails:0:333:decision:paused:0",
     "reboot of a member with long runs": "backup,4.19,3,api,abandon,20301811,backups=on-host,uptime=600,"
     "update=patch,reboots,restarting-member,script-fails:0:702:change:paused:200",
-    "every wait for the successor is skipped": "replace-external,4.16,3,ssh,resume,20301975,login=new-token,"
-    "faults=lasting,any-fault,skips,ipv6,failing-installer,read-errors:3:0:planning:running:0,"
-    "worker-waits:0:715:decision:paused:0",
     "rollout before the reboot": "maintenance,4.16,3,ssh,abandon,10900193,login=new-token,saved=none,"
     "faults=lasting,rollout-starts:0:497:decision:paused:0",
-    "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"
-    "saved=none,faults=lasting,leaves=unattended,at=958,hours=72,returns=colleague,lagging,booted,no-backup",
-    "full disk of a host without a member": "replace-plain-etcd,4.16,5,ssh,resume,10830663,login=none,"
-    "backups=on-host,faults=lasting,slow-learner,skips,fault-disk-full:3:0:planning:running:0",
 }
 
 

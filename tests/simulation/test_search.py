@@ -220,6 +220,31 @@ FOUND_WITH_USERS = {
     "stopped kubelet on a host whose data was moved": "undo-half-done,4.16,3,ssh,resume,750127,"
     "login=dead-balancer,saved=outdated,faults=lasting,restored-by-hand,hosts-return,no-backup,skips,"
     "fault-kubelet:3:0:planning:running:0,host-off:2:875:decision:running:0",
+    "stopped kubelet of a learner": "enter-outage,4.19,3,ssh,resume,10910098,login=none,backups=in-store,"
+    "faults=lasting,learner,chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0",
+    "stopped kubelet of a member that never started": "replace-plain-etcd,4.16,3,ssh,resume,20200455,"
+    "login=none,backups=in-store,saved=outdated,faults=lasting,fault-kubelet:3:0:planning:running:0",
+    "newest backup with a copy that a restore found damaged": "restore-again,4.19,3,ssh,resume,20201263,"
+    "login=dead-balancer,faults=lasting,update=minor,learner,booted,two-backups,slow-link,"
+    "fault-disk-full:2:0:planning:running:0,host-off:2:20:before:left:200,"
+    "backups-damaged:0:20:before:paused:0,fault-not-mounted:1:20:before:running:0,"
+    "script-fails:0:161:question:killed:20",
+    "old server that registers again before its Machine is deleted": "replace-metal-new,4.22,3,api,undo,"
+    "20301513,saved=none,faults=lasting,any-fault,ipv6,misleading-names,wrong-inspection,"
+    "fault-kubelet:2:0:planning:running:0,guard-turned-on:0:119:decision:paused:200,"
+    "repaired-by-hand:0:569:change:paused:0",
+    "every wait for the successor is skipped": "replace-external,4.16,3,ssh,resume,20301975,login=new-token,"
+    "faults=lasting,any-fault,skips,ipv6,failing-installer,read-errors:3:0:planning:running:0,"
+    "worker-waits:0:715:decision:paused:0",
+    "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"
+    "saved=none,faults=lasting,leaves=unattended,at=958,hours=72,returns=colleague,lagging,booted,no-backup",
+    "full disk of a host without a member": "replace-plain-etcd,4.16,5,ssh,resume,10830663,login=none,"
+    "backups=on-host,faults=lasting,slow-learner,skips,fault-disk-full:3:0:planning:running:0",
+    "old cluster returns during an undo": "undo-outage,4.19,5,ssh,undo,20401081,backups=in-store,saved=none,"
+    "faults=lasting,hosts-return,repaired-by-hand:0:404:change:running:0",
+    "old member beside an interrupted restore, without SSH": "enter-outage,4.19,3,ssh,undo,20400964,"
+    "backups=on-host,saved=outdated,faults=lasting,leaves=killed,at=566,kubeconfig=other-at-resume,"
+    "two-backups,skips,slow-link",
 }
 SLOW_FOUND_BUGS = {
     "restarts on a host without a kubelet": "nospace,4.19,3,api,resume,9981919,backups=in-store,"

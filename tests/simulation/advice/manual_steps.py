@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from functools import partial
 
@@ -13,6 +14,7 @@ from etcdtui.model.findings.codes import FindingCode
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import API_SERVER_FAULTS, CRASH_LINES, MOVED_API_MANIFEST
 from tests.sim.files import DATA, MANIFESTS
+from tests.sim.naming import list_node_names
 from tests.sim.operators import DAY
 from tests.simulation import by_hand, truth
 from tests.simulation.advice import judge
@@ -128,6 +130,13 @@ def _end_slowness(cluster, host, step):
     return was_slow
 
 
+def _repair_storage(cluster, host, step):
+    """A defragmentation that had stalled on it then ends."""
+    if is_stalled := host.etcd is not None and host.etcd.stall == "defragmenting":
+        host.etcd.stall = ""
+    return is_stalled
+
+
 def _retire_host(cluster, host, step):
     has_successor = host.name not in cluster.voting_hosts and truth.has_all_voters(cluster, 3)
     if is_retired := has_successor and "drain it and power it off" in step.message:
@@ -138,6 +147,7 @@ def _retire_host(cluster, host, step):
 _HOST_CURES = {
     Cause.NO_MEMBER: _retire_host,
     Cause.SLOW: _end_slowness,
+    Cause.SLOW_DISK: _repair_storage,
     Cause.STRAY_PROCESS: _end_stray_process,
     Cause.MACHINE_MISSING: _remove_learner,
     Cause.NODE_DOWN: _power_on,
@@ -298,7 +308,22 @@ def _clear_api_fault(name, cluster, step):
     return was_set
 
 
+def _power_off_old_members(cluster, step):
+    """Or keep the old cluster, if the user is to decide."""
+    if "Decide which cluster" in step.message:
+        origin = _get_quorum(cluster).state.origin
+        others = [h for h in truth.list_live_hosts(cluster) if h.data and h.data.state.origin != origin]
+        return [host.files.move(DATA, "/var/lib/other-etcd-cluster") for host in others]
+    named = re.match(r"Power off (.+?) before", step.message)
+    hosts = [cluster.hosts[name] for name in list_node_names(named[1])] if named else []
+    running = [host for host in hosts if host.is_on]
+    for host in running:
+        host.power_off()
+    return bool(running)
+
+
 _CLUSTER_CURES = {
+    FindingCode.OLD_CLUSTER_RUNS: _power_off_old_members,
     **dict.fromkeys(API_SERVER_FAULTS.values(), _repair_api_servers),
     Cause.API_STOPPED: _return_api_manifests,
     Cause.API_LOAD_BALANCER: partial(_clear_api_fault, "is_balancer_down"),
