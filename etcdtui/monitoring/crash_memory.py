@@ -7,8 +7,6 @@ from dataclasses import replace
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.evidence import Evidence
-from etcdtui.model.diagnosis.exit_rules import measure_loop_run
 
 
 def add_earlier_loop(
@@ -16,7 +14,7 @@ def add_earlier_loop(
 ) -> MemberProbeResult:
     """Return the probe with what ``runs_by_member`` knows of the member, and update that from the probe."""
     probe = replace(probe, earlier_loop_run=runs_by_member.get(member_id, 0.0))
-    health = assess_cluster(view).health
-    if (row := health.find_member(member_id)) and row.is_voting:
-        runs_by_member[member_id] = measure_loop_run(Evidence(view, health, row, probe))
+    assessment = assess_cluster(view)
+    if (row := assessment.health.find_member(member_id)) and row.is_voting:
+        runs_by_member[member_id] = assessment.measure_loop_run(row, probe)
     return probe

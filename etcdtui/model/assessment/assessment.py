@@ -165,6 +165,13 @@ class Assessment:
 
         return diagnose_member(self.view, member_id, probe)
 
+    def measure_loop_run(self, row: MemberHealth, probe: MemberProbeResult) -> float:
+        """Return how long a run of the member's crash loop lasts by this probe, or 0 if it has none."""
+        from etcdtui.model.diagnosis.evidence import Evidence
+        from etcdtui.model.diagnosis.exit_rules import measure_loop_run
+
+        return measure_loop_run(Evidence(self.view, self.health, row, probe))
+
     def check_layers(self, row: MemberHealth) -> tuple[Layer, ...]:
         """Return what the view alone shows about each layer of a member."""
         from etcdtui.model.diagnosis.member_rules import check_layers_without_probe
