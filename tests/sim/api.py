@@ -361,11 +361,19 @@ class ApiReader:
         if error := self.find_error(verb, plural):
             raise error
         resource = _RESOURCES[plural]
-        if resource == CSRS and (version == "v1") != ("csr-v1" in cluster.release.features):
+        if resource == CSRS and (version == "v1") != self._serves_csr_v1():
             raise errors.NotFound(f"The API has no {path}.")
         if resource == object_store.HARDWARE_DATA and not cluster.release.is_at_least("4.12"):
             raise errors.NotFound(f"The API has no {path}.")
         return _find_resource(path), name
+
+    def _serves_csr_v1(self):
+        """The API serves it from 4.6, also if the cluster was installed as 4.5."""
+        cluster = self._cluster
+        if "csr-v1" in cluster.release.features:
+            return True
+        stored = cluster.store.find(CLUSTER_VERSIONS, "version")
+        return stored is not None and not stored["status"]["desired"]["version"].startswith("4.5.")
 
 
 class HostApiReader(ApiReader):

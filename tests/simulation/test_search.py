@@ -222,6 +222,11 @@ FOUND_WITH_USERS = {
     "fault-kubelet:3:0:planning:running:0,host-off:2:875:decision:running:0",
     "stopped kubelet of a learner": "enter-outage,4.19,3,ssh,resume,10910098,login=none,backups=in-store,"
     "faults=lasting,learner,chooses-host,booted,slow-link,fault-kubelet:1:0:planning:running:0",
+    "certificate requests after an update from 4.5": "replace-machine,4.5,3,ssh,abandon,20500019,"
+    "backups=in-store,faults=lasting,kubeconfig=other,update=minor,ipv6,died-in-update",
+    "API manifests that an abandoned undo left aside": "undo-half-done,4.16,3,ssh,resume,20500601,"
+    "login=dead-balancer,saved=outdated,faults=lasting,left-during-job,clock-drifts:1:0:planning:running:0,"
+    "other-data-copied:0:stop-etcd:before:running:0",
     "stopped kubelet of a member that never started": "replace-plain-etcd,4.16,3,ssh,resume,20200455,"
     "login=none,backups=in-store,saved=outdated,faults=lasting,fault-kubelet:3:0:planning:running:0",
     "newest backup with a copy that a restore found damaged": "restore-again,4.19,3,ssh,resume,20201263,"

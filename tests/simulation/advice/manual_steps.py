@@ -298,8 +298,15 @@ def _repair_api_servers(cluster, step):
 
 
 def _return_api_manifests(cluster, step):
-    hosts = _list_named_hosts(cluster, step)
-    return [host for host in hosts if host.files.move(MOVED_API_MANIFEST, MANIFESTS["kube-apiserver"])]
+    return [host for host in _list_named_hosts(cluster, step) if _return_api_manifest(host)]
+
+
+def _return_api_manifest(host):
+    """A restore leaves it under another name, in the directory above the manifests."""
+    prefix = "/etc/kubernetes/kube-apiserver-pod.restore-"
+    newest_first = sorted((path for path in host.files if path.startswith(prefix)), reverse=True)
+    sources = (MOVED_API_MANIFEST, *newest_first)
+    return any(host.files.move(source, MANIFESTS["kube-apiserver"]) for source in sources)
 
 
 def _clear_api_fault(name, cluster, step):
