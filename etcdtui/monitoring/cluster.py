@@ -19,6 +19,7 @@ from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
+from etcdtui.monitoring.crash_memory import CrashMemory
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher, ProfileWatcher
 from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, create_host_runner
 from etcdtui.monitoring.hosts.host_keys import clear_key_problems
@@ -119,7 +120,7 @@ class Cluster:
         # It is kept out of the watch list, because procedures wait for the polls of those watchers.
         self._prometheus = PrometheusWatcher(config, self._state, self.get_login_client)
         self._profile_lock = threading.Lock()
-        self._loop_runs: dict[int, float] = {}  # by member ID
+        self._crashes = CrashMemory()
         self._router_lock = threading.Lock()
         self._router: ApiRouter | None = None
 
@@ -285,12 +286,13 @@ class Cluster:
     ) -> MemberProbeResult:
         """Probe a member. See ``MemberProber.probe_member``."""
         # imported late to speed up startup
-        from etcdtui.monitoring.crash_memory import add_earlier_loop
         from etcdtui.monitoring.member_probe import MemberProber
 
         prober = MemberProber(self, self._selector.list_usable_hosts, self._clock, self.collect_profile)
-        probe = prober.probe_member(member_id, on_progress)
-        return add_earlier_loop(self._loop_runs, self.view(), member_id, probe)
+        probe = prober.probe_member(
+            member_id, lambda part: on_progress(self._crashes.add_to(member_id, part))
+        )
+        return self._crashes.record(self.view(), member_id, probe)
 
     def collect_profile(self) -> None:
         """Take a profile and add it to the view. Blocks. Callers at about the same time share one profile."""

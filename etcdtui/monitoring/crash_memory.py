@@ -3,18 +3,29 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
 
-def add_earlier_loop(
-    runs_by_member: dict[int, float], view: ClusterView, member_id: int, probe: MemberProbeResult
-) -> MemberProbeResult:
-    """Return the probe with what ``runs_by_member`` knows of the member, and update that from the probe."""
-    probe = replace(probe, earlier_loop_run=runs_by_member.get(member_id, 0.0))
-    assessment = assess_cluster(view)
-    if (row := assessment.health.find_member(member_id)) and row.is_voting:
-        runs_by_member[member_id] = assessment.measure_loop_run(row, probe)
-    return probe
+MAX_AGE_SECONDS = 7200.0  # by then, a loop that goes on has left new evidence
+
+
+class CrashMemory:
+    def __init__(self) -> None:
+        self._runs: dict[int, tuple[float, float]] = {}  # by member: a run's length, and when that was seen
+
+    def add_to(self, member_id: int, probe: MemberProbeResult) -> MemberProbeResult:
+        """Return the probe, which may be unfinished, with what earlier ones have shown."""
+        run, seen_at = self._runs.get(member_id, (0.0, 0.0))
+        return replace(probe, earlier_loop_run=run if probe.started_at - seen_at <= MAX_AGE_SECONDS else 0.0)
+
+    def record(self, view: ClusterView, member_id: int, probe: MemberProbeResult) -> MemberProbeResult:
+        """Like ``add_to``, and also learn from this finished probe."""
+        probe, assessment = self.add_to(member_id, probe), assess_cluster(view)
+        if (row := assessment.health.find_member(member_id)) and row.is_voting:
+            self._runs[member_id] = assessment.measure_loop_run(row, probe), probe.started_at
+        return probe

@@ -222,7 +222,10 @@ def test_restored_host_is_to_be_brought_back_before_the_only_working_cluster_is_
     switch_on(cluster)
     etcdtui.wait(600)
     first, *others = (step.message for step in assess_cluster(diagnose_members(etcdtui.monitor)).next_steps)
-    assert first.startswith("Bring masternode1 back, which has the restored data.") and first not in others
+    assert (
+        first.startswith("Bring back etcd on masternode1, which has the restored data.")
+        and first not in others
+    )
 
 
 @CI
@@ -295,7 +298,7 @@ def test_status_names_the_old_cluster_and_advises_nothing_against_the_restored_m
     status = json.loads(output.stdout)
     assert "old-cluster-runs" in {finding["code"] for finding in status["findings"]}
     assert "Quorum holds" not in output.stdout
-    assert "Power off masternode2 and masternode3" in json.dumps(status["next_steps"][0])
+    assert "Only then power off masternode2 and masternode3" in json.dumps(status["next_steps"][0])
     assert not {step["action"] for step in status["next_steps"]} & {"replace", "repair", "restore"}
 
 

@@ -36,7 +36,7 @@ from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.api_router import ApiRouter, Login
 from etcdtui.monitoring.cluster_identity import ClusterIdentity
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.crash_memory import add_earlier_loop
+from etcdtui.monitoring.crash_memory import CrashMemory
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.quorum_recheck import OBSERVATION_SECONDS
@@ -74,7 +74,7 @@ class Monitor:
     def __init__(
         self, cluster, runtime, config, locations, *, uses_ssh, link_interval=LINK_INTERVAL, first_hosts=None
     ):
-        self._loop_runs = {}
+        self._crashes = CrashMemory()
         self._link_interval = link_interval
         self._cluster, self.runtime, self.config, self._uses_ssh = cluster, runtime, config, uses_ssh
         self.name, self.read_only, self.backup_locations = config.name, config.read_only, locations
@@ -469,7 +469,7 @@ class Monitor:
     def probe_member(self, member_id, on_progress):
         started_at = self.now()
         probe = self._run_probe(self.refresh_view(CONNECT_TIMEOUT), member_id, started_at)
-        return add_earlier_loop(self._loop_runs, self.view(), member_id, probe)
+        return self._crashes.record(self.view(), member_id, probe)
 
     def _run_probe(self, view, member_id, started_at):
         cluster = self._cluster

@@ -295,7 +295,8 @@ def measure_loop_run(evidence: Evidence) -> float:
     restart = _find_last_restart(evidence)
     if restart and (diagnose_repeated_exits(evidence) or diagnose_slow_loop(evidence)):
         return restart.previous_run
-    is_undecided = not evidence.is_container_running or diagnose_earlier_loop(evidence)
+    has_uptime = evidence.is_container_running and evidence.container_uptime is not None
+    is_undecided = not has_uptime or diagnose_earlier_loop(evidence)
     return evidence.probe.earlier_loop_run if is_undecided else 0.0
 
 

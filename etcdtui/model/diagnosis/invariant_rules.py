@@ -13,7 +13,7 @@ from etcdtui.model.cluster.invariants.checks import (
     list_peer_links,
     list_removed_alarm_members,
 )
-from etcdtui.model.cluster.invariants.former_members import list_former_ids
+from etcdtui.model.cluster.invariants.former_members import has_restored_leader, list_former_ids
 from etcdtui.model.cluster.invariants.observations import PortState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberState
@@ -52,10 +52,10 @@ def advise_stopping_old_cluster(view: ClusterView, violation: InvariantCheck) ->
             "has the data to keep before you start or stop either. See",
             view.hints.format_help_command("cluster-faults"),
         )
-    if all(host.link.problem for host in hosts):
+    if not has_restored_leader(view):
         first = (
-            f"Bring {join_with_and(sorted(restored))} back, which has the restored data. Only then power off "
-            f"{old_members}, which may be the only cluster that works."
+            f"Bring back etcd on {join_with_and(sorted(restored))}, which has the restored data. Only then "
+            f"power off {old_members}, which may be the only cluster that works."
         )
     else:
         first = f"Power off {old_members} before clients write more there."

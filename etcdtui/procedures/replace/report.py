@@ -14,6 +14,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.engine.procedure import (
     BACKUP_IS_NEXT_FACT,
     NEXT_STEPS_FACT,
@@ -59,10 +60,13 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                 ),
             )
         new_members = [row.member for row in list_new_members(decisions[0], context.view())]
-        if not any(member.started and not member.learner for member in new_members):  # its wait was skipped
+        voter_count = sum(member.started and not member.learner for member in new_members)
+        if voter_count < sum(decision.needs_successor for decision in decisions):  # a wait was skipped
+            if isinstance(context.view().member_list, Unknown):
+                return CheckResult(False, "The member list could not be read. Try again.")
             return CheckResult(
                 False,
-                "No new member has a vote, so the replacement is not done. Try again once it has, or abandon "
+                "A successor has no vote, so the replacement is not done. Try again once it has, or abandon "
                 f"this run ({format_key(WriteKey.ABANDON)}) and take the cluster's next step.",
             )
         backup = get_hint_style().format_instruction(WriteKey.BACKUP, "take a new one", read_only=False)

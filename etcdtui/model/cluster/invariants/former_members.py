@@ -23,3 +23,11 @@ def list_running_former_members(view: ClusterView, rows: Sequence[MemberHealth])
     """Return the listed members that respond, although they belong to the old cluster."""
     former_ids = list_former_ids(view)
     return [row for row in rows if row.is_running and row.member.listed and row.member.id in former_ids]
+
+
+def has_restored_leader(view: ClusterView) -> bool:
+    """Return whether an etcd answers whose leader is none of the noted members."""
+    statuses = [endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints]
+    statuses += [endpoint.status for endpoint in view.network.unlisted]
+    former_ids = list_former_ids(view)
+    return any(status and status.leader_id and status.leader_id not in former_ids for status in statuses)

@@ -78,18 +78,16 @@ def list_old_ids(context: StepContext, decision: RestoreTargets) -> set[int]:
 
 def is_claimed(context: StepContext, decision: RestoreTargets, node: ControlPlaneNode) -> bool:
     """Return whether the restored cluster has a member on the node, whose data is then left alone."""
-    return has_joined(context, decision, node) or (
-        is_restored(context) and _is_listed_by_recovery_host(context.view(), decision, node)
-    )
-
-
-def _is_listed_by_recovery_host(view: ClusterView, decision: RestoreTargets, node: ControlPlaneNode) -> bool:
-    """Return whether the node has a member in the cluster in which the recovery host votes."""
-    health = assess_cluster(view).health
+    if has_joined(context, decision, node):
+        return True
+    health = assess_cluster(context.view()).health
     rows = {row.member.name: row for row in health.members if row.member.listed}
-    recovery = rows.get(decision.recovery.node)
+    recovery, row = rows.get(decision.recovery.node), rows.get(node.node)
+    if not is_restored(context) or recovery is None or row is None:
+        return False
     is_one_cluster = health.find_violation(Invariant.ONE_CLUSTER) is None
-    return is_one_cluster and recovery is not None and recovery.is_voting and node.node in rows
+    # A quorum restore keeps the recovery member's ID, so the list may still be the old one.
+    return is_one_cluster and recovery.is_voting and row.member.id not in list_old_ids(context, decision)
 
 
 def may_move_unasked(

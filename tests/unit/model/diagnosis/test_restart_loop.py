@@ -18,7 +18,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.model.obstacles.obstacle import ObstacleKind
 from etcdtui.model.sources.readings import Reading
-from etcdtui.monitoring.crash_memory import add_earlier_loop
+from etcdtui.monitoring.crash_memory import CrashMemory
 from etcdtui.openshift.host.kubelet_kills import explain_exit
 from tests.support.clusters.api_facts import without_parts
 from tests.support.clusters.views import (
@@ -171,16 +171,23 @@ def test_repeated_short_runs_whose_cause_seems_gone_are_a_warning_before_a_reboo
 
 @pytest.mark.parametrize("erased", [{"restarts": 0}, {"host_uptime": 35}], ids=["rollout", "reboot"])
 def test_loop_is_remembered_until_the_member_has_run_twice_as_long(erased):
-    view, runs = make_healthy_view(), {}
+    view, memory = make_healthy_view(), CrashMemory()
 
     def count_spare_votes(probe):
-        probe = add_earlier_loop(runs, view, 0xA3, probe)
+        probe = memory.record(view, 0xA3, probe)
         return assess_cluster(view.add_probe(0xA3, probe)).dependable_quorum.fault_tolerance
 
     assert count_spare_votes(make_probe(run=300, exit_code=2)) == 0
     assert count_spare_votes(make_probe(run=10, uptime=30, **erased)) == 0
     assert count_spare_votes(make_probe(run=10, uptime=601, restarts=0)) == 1
     assert count_spare_votes(make_probe(run=10, uptime=30, **erased)) == 1
+
+
+def test_unfinished_probe_has_the_remembered_loop_for_two_hours():
+    memory = CrashMemory()
+    memory.record(make_healthy_view(), 0xA3, make_probe(run=300, exit_code=2))
+    runs = [memory.add_to(0xA3, MemberProbeResult(NOW + age)).earlier_loop_run for age in (60, 7201)]
+    assert runs == [300, 0]
 
 
 def test_slow_loop_does_not_hide_a_stopped_kubelet():
