@@ -250,6 +250,12 @@ FOUND_WITH_USERS = {
     "old member beside an interrupted restore, without SSH": "enter-outage,4.19,3,ssh,undo,20400964,"
     "backups=on-host,saved=outdated,faults=lasting,leaves=killed,at=566,kubeconfig=other-at-resume,"
     "two-backups,skips,slow-link",
+    "open rollout after a repair has regained quorum": "exchange-metal-spare,4.12,4,api,resume,20500151,"
+    "backups=on-host,faults=lasting,leaves=killed,at=647,later=stopped-majority,returns=colleague,"
+    "slow-learner,ipv6,misleading-names,grown,late-bmc-error,wrong-inspection",
+    "update beside the rollout after a removal": "replace-half-agent,4.12,3,api,resume,20501811,"
+    "backups=local,saved=outdated,faults=lasting,update=patch,any-fault,ipv6,"
+    "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
     "restarts on a host without a kubelet": "nospace,4.19,3,api,resume,9981919,backups=in-store,"

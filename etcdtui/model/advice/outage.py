@@ -48,9 +48,10 @@ def estimate_rollout_outage(view: ClusterView, *, may_regain_quorum: bool) -> Ou
     has_operator = view.last_platform.has_etcd_operator
     if has_operator is False or not (view.api_configured or shows_etcd_operator(view)):
         return None
-    lacks_one_of_two = health.level is HealthLevel.NO_QUORUM and health.quorum.voters == 2
-    if lacks_one_of_two and may_regain_quorum:
-        return Outage(2 * RESTART_OUTAGE_SECONDS, "more after quorum is back, if a rollout is open")
+    if health.level is HealthLevel.NO_QUORUM and may_regain_quorum:
+        # Quorum returns without a vote to spare, and until then no API shows whether a rollout is open.
+        seconds = health.quorum.needed * RESTART_OUTAGE_SECONDS
+        return Outage(seconds, "more after quorum is back, if a rollout is open")
     if not health.quorum.has_majority or health.quorum.fault_tolerance:
         return None
     if isinstance(status := view.platform.etcd_operator, Unknown):

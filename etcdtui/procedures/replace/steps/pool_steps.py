@@ -1,4 +1,4 @@
-"""Pauses an update of the nodes while a voter is missing, and resumes it at the end."""
+"""Pauses an update of the nodes while a voter is missing or restarting, and resumes it at the end."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import ApiWrites, Gate, Step, StepContext, Write
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
-from etcdtui.procedures.replace.outage import has_spare_vote, list_deleted_nodes, list_remaining_voters
+from etcdtui.procedures.replace.outage import list_deleted_nodes, list_remaining_voters
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, make_single_write
 from etcdtui.procedures.states import GateKind
 
@@ -35,13 +35,14 @@ MASTER_POOL = "master"
 
 
 def can_release_update(decisions: Sequence[ReplaceDecision]) -> bool:
-    """Return whether the plan leaves the cluster short of a voter, without a Node that holds updates back."""
+    """Return whether the plan deletes a Node that holds updates back, at a time when no voter may reboot."""
     first = decisions[0]
     if first.is_exchange or not first.platform.operator:
         return False
     if first.needs_successor:
         return first.gets_new_node
-    return bool(list_deleted_nodes(decisions)) and not has_spare_vote(decisions)
+    # A spare vote is not enough: the deletion also opens a rollout, which does not wait for a drained node.
+    return bool(list_deleted_nodes(decisions))
 
 
 def list_pools_to_pause(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> tuple[str, ...]:
@@ -74,7 +75,7 @@ def make_pause_step(pool: str) -> Step:
         effects=Effect.PAUSES_UPDATE,
         gate=Gate(
             GateKind.CONFIRM,
-            prompt=f"Pause the {pool} machine config pool until the new member votes?",
+            prompt=f"Pause the {pool} machine config pool until the end of the run?",
             facts=(("Why", reason),),
             action="Pause",
         ),
