@@ -201,6 +201,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 FOUND_WITH_USERS = {
+    "hung voter beside two lost members": "replace-two,4.14,5,ssh,resume,20501241,login=none,"
+    "backups=in-store,faults=lasting,ipv6,static-addresses,member-hangs-but-votes:3:296:planning:running:0",
     "full disk without an operator": "replace-plain-etcd,4.16,3,ssh,abandon,8451056,login=none,"
     "saved=none,faults=lasting,fault-disk-full:3:0:planning:running:0",
     "saved ID of another cluster": "enter-lost,4.16,5,ssh,resume,8451522,backups=in-store,"

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from etcdtui.model.cluster.health import ClusterHealth, describe_member_state
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.member_state import MemberHealth
+from etcdtui.model.cluster.member_state import MemberHealth, MemberState
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import OnRestart
@@ -37,6 +37,13 @@ def compute_dependable_quorum(view: ClusterView, without: int | None = None) -> 
 
 def is_failed_voter(row: MemberHealth) -> bool:
     return not row.is_voting and not row.member.learner
+
+
+def has_unseen_vote(health: ClusterHealth) -> bool:
+    """Return whether quorum holds although too few members respond, so one that has failed still votes."""
+    if health.quorum.has_majority or any(row.state is MemberState.UNKNOWN for row in health.members):
+        return False
+    return any(row.is_voting for row in health.members)
 
 
 def is_reported_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:

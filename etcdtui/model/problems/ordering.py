@@ -5,7 +5,7 @@ A problem that has to wait refers only to a step that is possible now, so advice
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from enum import IntEnum
 from functools import partial
@@ -21,6 +21,7 @@ from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_node
 from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
+from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CanReturn, Cause, OnRestart, RecommendedAction, Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
@@ -31,12 +32,13 @@ from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.model.obstacles.postponement_rules import POSTPONEMENT_CODES
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.obstacles.table import WHOLE_CLUSTER, get_repair_action, list_obstacles
-from etcdtui.model.obstacles.votes import is_reported_corrupt
+from etcdtui.model.obstacles.votes import has_unseen_vote, is_failed_voter, is_reported_corrupt
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, QuorumOutlook, assess_quorum_outlook
 from etcdtui.model.problems.quorum_step import choose_quorum_step
 from etcdtui.model.problems.remedies import (
     choose_remedy,
+    make_manual_removal,
     make_manual_repair,
     make_operator_wait,
 )
@@ -111,6 +113,8 @@ def _order_problems(
             chosen[problem] = problem
         elif _can_be_repaired_manually(view, problem) and ready_ids.isdisjoint(awaited_ids[problem]):
             chosen[problem] = replace(problem, step=make_manual_repair(view, problem.step))
+    if not chosen and (removable := _find_member_to_remove_manually(view, health, awaited_ids)):
+        chosen[removable] = replace(removable, step=make_manual_removal(health, removable.step))
     ready = sorted(chosen.values(), key=partial(_rank_problem, view, outlook))
     # Nodes get their members one at a time, and a plan also deals with its node's successor.
     plan = next((problem for problem in ready if problem.step.kind in _PLAN_KINDS), None)
@@ -256,6 +260,24 @@ def _can_be_repaired_manually(view: ClusterView, problem: NodeProblem) -> bool:
         if any(obstacle.code in (Refusal.DISK_FULL, Refusal.BUSY) for obstacle in obstacles):
             return False
     return has_trait(problem.cause, Trait.HAS_MANUAL_REPAIR) and problem.step.kind is not NextStepKind.REPLACE
+
+
+def _find_member_to_remove_manually(
+    view: ClusterView, health: ClusterHealth, awaited_ids: Mapping[NodeProblem, set[int | None]]
+) -> NodeProblem | None:
+    """Return a member to replace, if diagnosed members wait for each other because too few votes show.
+
+    No wait ends that. Removing a failed member costs no vote, and etcd can count those that do not show.
+    """
+    if not has_unseen_vote(health) or find_shared_run(view) or find_external_manager(view):
+        return None
+    diagnosed_ids = {problem.node.member_id for problem in awaited_ids if problem.diagnosis}
+    for problem, member_ids in awaited_ids.items():
+        row = problem.node.row
+        is_removable = row is not None and row.member.listed and is_failed_voter(row)
+        if is_removable and problem.step.kind is NextStepKind.REPLACE and member_ids <= diagnosed_ids:
+            return problem
+    return None
 
 
 def _rank_problem(view: ClusterView, outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, ...]:

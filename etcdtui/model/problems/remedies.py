@@ -193,6 +193,19 @@ def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
     return replace(step, kind=NextStepKind.MANUAL, message=Advice(f"{message} See", command), command=command)
 
 
+def make_manual_removal(health: ClusterHealth, replacement: NextStep) -> NextStep:
+    """Return how to start a replacement that is refused because too few members are responding."""
+    command = f"etcdctl member remove {replacement.member_id:x}"
+    host = next(row.member.label for row in health.members if row.is_voting)
+    message = Advice(
+        "Too few members are responding for a repair or a replacement.",
+        f"Remove {replacement.node} manually, which costs no vote, and replace it later.",
+        f"Run this in the etcd container on {host}:",
+        ShellCommand(command),
+    )
+    return replace(replacement, kind=NextStepKind.MANUAL, message=message, command=command)
+
+
 def make_operator_wait(step: NextStep, purpose: str) -> NextStep:
     message = Advice(f"Wait up to {format_duration(OPERATOR_LAG_SECONDS)} for the operator", purpose)
     return replace(

@@ -28,6 +28,8 @@ def take_manual_step(cluster, step):
     """Return whether there was anything to do. Raises Impossible, or EtcdError if etcd rejects a change."""
     if cure := _CLUSTER_CURES.get(step.problem):
         return bool(cure(cluster, step))
+    if "Too few members are responding" in step.message:  # whatever the member's own problem is
+        return _remove_member(cluster, None, step)
     host, cure = cluster.hosts.get(step.node), _HOST_CURES.get(step.problem)
     if host is None or cure is None or (host.power is PowerState.OFF and cure is not _power_on):
         return False
@@ -113,7 +115,7 @@ def _correct_peer_url(cluster, host, step):
     return is_wrong
 
 
-def _remove_learner(cluster, host, step):
+def _remove_member(cluster, host, step):
     _get_quorum(cluster).remove_member(int(step.command.rpartition("member remove ")[2], 16))
     return True
 
@@ -149,7 +151,7 @@ _HOST_CURES = {
     Cause.SLOW: _end_slowness,
     Cause.SLOW_DISK: _repair_storage,
     Cause.STRAY_PROCESS: _end_stray_process,
-    Cause.MACHINE_MISSING: _remove_learner,
+    Cause.MACHINE_MISSING: _remove_member,
     Cause.NODE_DOWN: _power_on,
     Cause.NOT_MOUNTED: _mount_disk,
     **dict.fromkeys((Cause.CRASH_LOOP, Cause.ETCD_BUG), _investigate_crash),
