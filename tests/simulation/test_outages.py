@@ -7,6 +7,7 @@ import pytest
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.advice.outage import OUTAGE_PHRASE, Outage
+from etcdtui.model.cluster.operators.open_items import NODE_DELETION_CAUTION
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.replace import conditions, outage, replace_plan, survey
 from etcdtui.procedures.replace.steps import pool_steps
@@ -154,3 +155,13 @@ def test_replacement_that_does_not_pause_or_resume_the_pool_is_a_violation(
     assert result.outcome is Outcome.FINISHED, format_failure(result)
     monkeypatch.setattr(pool_steps, name, stand_in)
     assert text in trials.run(case).signature
+
+
+@pytest.mark.tier("ci")
+def test_advice_to_delete_a_lost_node_warns_of_the_rollout_that_it_releases(trials):
+    case = (
+        "replace-external,4.22,3,api,resume,20600191,backups=on-host,saved=none,faults=lasting,"
+        "members-return:0:309:decision:running:0,member-partitioned:3:837:decision:running:0"
+    )
+    advice = [line for line in trials.run(parse_case(case)).timeline if "oc delete node" in line]
+    assert advice and NODE_DELETION_CAUTION in advice[0]

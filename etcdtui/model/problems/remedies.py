@@ -17,6 +17,7 @@ from etcdtui.model.cluster.operators.open_items import (
     ROLLOUT_OVERDUE_SECONDS,
     describe_overdue_rollout,
     find_restore_pods,
+    warn_of_node_deletion,
 )
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.platform_facts import VersionFacts
@@ -80,6 +81,8 @@ def _choose_cure(
         message = "Wait up to 10 minutes for its new Node to be Ready, then replace the member."
         return make_step(NextStepKind.WAIT, message, wait_seconds=NODE_STARTUP_SECONDS)
     message = attach_command(diagnosis.step, diagnosis.command, diagnosis.host)
+    if diagnosis.cause is Cause.NODE_LOST and diagnosis.command and (caution := warn_of_node_deletion(view)):
+        message = Advice(caution, message)
     manual_step = make_step(NextStepKind.MANUAL, message, command=diagnosis.command, host=diagnosis.host)
     is_alarm_doubted = diagnosis.cause is Cause.DIVERGED and diagnosis.advice is RecommendedAction.LEAVE
     if (
