@@ -26,7 +26,7 @@ from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import are_hosts_inspected
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.parallel import BackgroundCall, Failure, Value, call_for_each
+from etcdtui.parallel import BackgroundCall, Failure, Value
 from etcdtui.runtime import Runtime
 
 if TYPE_CHECKING:
@@ -59,11 +59,13 @@ def diagnose_members(
     timeout: float = PROBE_WAIT_TIMEOUT,
     extra_ids: Iterable[int] = (),
     on_error: Callable[[EtcdTuiError], None] = lambda error: None,
+    *,
+    extends_timeout: bool = False,
 ) -> ClusterView:
     """Probe the unhealthy and the suspect members and ``extra_ids``, and return the view with the results.
 
     A probe that fails, or has not inspected its host within ``timeout``, is left out. ``on_error`` receives
-    each failure.
+    each failure. With ``extends_timeout``, a probe gets its full time if a step depends on the rest of it.
     """
     progress: dict[int, MemberProbeResult] = {}
 
@@ -71,10 +73,26 @@ def diagnose_members(
         return cluster.probe_member(member_id, partial(progress.__setitem__, member_id))
 
     member_ids = {*list_members_to_diagnose(cluster.view()), *extra_ids}
+    runtime = cluster.runtime
+    started_at = runtime.monotonic()
+    calls = {
+        member_id: BackgroundCall("probing a member", partial(run_probe, member_id), timeout, runtime=runtime)
+        for member_id in member_ids
+    }
+    for call in calls.values():
+        call.wait()
+
+    def is_needed(member_id: int) -> bool:
+        probe = progress.get(member_id)
+        return calls[member_id].is_running and _awaits_reversible_causes(cluster.view(), member_id, probe)
+
+    deadline = started_at + PROBE_WAIT_TIMEOUT
+    while extends_timeout and runtime.monotonic() < deadline and (needed := list(filter(is_needed, calls))):
+        calls[needed[0]].wait_at_most(deadline - runtime.monotonic())
+        timeout = runtime.monotonic() - started_at
     probes: dict[int, MemberProbeResult] = {}
-    for member_id, outcome in call_for_each(
-        "probing a member", run_probe, member_ids, timeout, cluster.runtime
-    ).items():
+    for member_id, call in calls.items():
+        outcome = call.wait()
         if isinstance(outcome, Value):
             probes[member_id] = outcome.value
         elif isinstance(outcome, Failure):
@@ -84,6 +102,17 @@ def diagnose_members(
 
             probes[member_id] = complete_probe(unfinished, timeout)
     return replace(cluster.view(), probes=probes)
+
+
+def _awaits_reversible_causes(view: ClusterView, member_id: int, probe: MemberProbeResult | None) -> bool:
+    """Return whether ending the probe now would ask the user for the checks that its host is running."""
+    from etcdtui.model.diagnosis.check_names import EVIDENCE_CHECK  # keeps startup fast
+    from etcdtui.monitoring.member_probe import complete_probe
+
+    if probe is None or probe.own_host is None or EVIDENCE_CHECK not in probe.pending:
+        return False
+    diagnosis = assess_cluster(view).diagnose(member_id, complete_probe(probe, view.now - probe.started_at))
+    return diagnosis.may_need_replacement and diagnosis.based_on_timeout
 
 
 def list_members_to_diagnose(view: ClusterView) -> set[int]:

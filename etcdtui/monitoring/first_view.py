@@ -115,7 +115,11 @@ def collect_status_view(
     ):
         cluster.collect_profile()
         view = wait_for_verdict()  # the reads that were made meanwhile show whether the slowness lasts
-    latest = diagnose_members(cluster, limit or DIAGNOSIS_TIMEOUT, on_error=on_probe_error)
+    latest = diagnose_members(
+        cluster, limit or DIAGNOSIS_TIMEOUT, on_error=on_probe_error, extends_timeout=limit is None
+    )
+    if limit is None and any((probe.duration or 0.0) > DIAGNOSIS_TIMEOUT for probe in latest.probes.values()):
+        view = wait_for_verdict()  # the earlier one is too old by now
     view = _add_late_answers(replace(view, probes=latest.probes, profile=latest.profile), latest)
     if limit is None and any(
         problem.step.problem == Cause.NOT_READ for problem in assess_cluster(view).problems

@@ -52,7 +52,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         type=_parse_timeout,
         metavar="SECONDS",
         help=f"how long to wait for responses (default: {SOURCES_TIMEOUT:g}, "
-        f"and up to {ETCD_CONNECT_TIMEOUT:g} for etcd)",
+        f"and up to {ETCD_CONNECT_TIMEOUT:g} for etcd or a slow host)",
     )
     command.add_argument(
         "--fail-on",
