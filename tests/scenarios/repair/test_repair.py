@@ -524,6 +524,22 @@ def test_writes_during_the_check_do_not_make_a_hung_members_data_foreign(simulat
 
 
 @pytest.mark.tier("ci")
+def test_data_that_is_ahead_is_not_started_while_the_others_are_silent(broken, monkeypatch):
+    def read_restored_data(context, *arguments):
+        database = read_database(context, *arguments)
+        for name in (NODE_1, NODE_2):
+            cluster.hosts[name].etcd.ignores_clients = True
+        context.runtime.sleep(20)
+        return replace(database, position=replace(database.position, revision=10**9))
+
+    cluster, etcdtui = broken("manifest")
+    plan = etcdtui.plan(REQUEST)
+    monkeypatch.setattr(start_steps, "read_database", read_restored_data)
+    assert etcdtui.run(plan).ending is not Ending.DONE
+    assert MANIFESTS["etcd"] not in cluster.hosts[NODE_3].files
+
+
+@pytest.mark.tier("ci")
 def test_start_of_a_kubelet_states_the_outage_if_no_manifest_is_found(simulate):
     cluster, etcdtui = simulate()
     cluster.hosts[NODE_2].power_off()
