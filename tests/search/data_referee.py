@@ -71,7 +71,8 @@ class DataReferee:
         if cluster.api.is_up and (state := cluster.etcd.quorum.state) is not self.last_served:
             # The API returns to the restored cluster once the run has stopped the old one.
             is_return = state.origin != self.last_served.origin and self.last_served.origin in state.writes
-            if is_return and state.origin not in self._founders and (run := find_run_giving_up()):
+            was_served = self._founders.keys().isdisjoint(state.writes)
+            if is_return and was_served and (run := find_run_giving_up()):
                 run.must_advise_restart = True
             else:
                 self._check_served(self.last_served, state, is_excused_cluster)
