@@ -13,12 +13,15 @@ from etcdtui.procedures.registry import rebuild_procedure
 from etcdtui.procedures.states import StepState, UserChoice
 
 
-def read_run_needs(run: RunRecord) -> RunNeeds:
-    """Return what it takes to resume the run, or to undo one that was abandoned for that."""
+def read_run_needs(run: RunRecord) -> RunNeeds | None:
+    """Return what it takes to resume the run, or to undo one that was abandoned for that.
+
+    Return None if this is unknown, because its plan cannot be rebuilt.
+    """
     try:
         return list_run_needs(run, rebuild_procedure(run))
     except NotAllowed:
-        return RunNeeds()
+        return None
 
 
 def list_run_needs(run: RunRecord, procedure: Procedure) -> RunNeeds:
