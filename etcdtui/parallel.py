@@ -4,7 +4,7 @@ The calls run in daemon threads, because an executor would wait for a dead conne
 A call that misses its deadline is abandoned, not stopped.
 
 Use this module for all calls that run side by side. It logs an unexpected exception and reports it as a bug,
-so that the user is never told that a host did not answer when the fault is ours.
+so that a fault of ours never looks like a host that did not answer.
 """
 
 from __future__ import annotations

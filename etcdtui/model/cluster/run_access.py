@@ -62,7 +62,7 @@ def describe_resuming(noun: str) -> str:
 
 
 def add_later_step(step: NextStep, later: str, fallback: NextStep | None) -> NextStep:
-    """Complete an access step with what follows it, and with the way on if access cannot be restored."""
+    """Complete an access step with what follows it, and with the fallback if access cannot be restored."""
     return replace(step, message=Advice(step.message, later), fallback=fallback)
 
 

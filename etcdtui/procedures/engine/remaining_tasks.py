@@ -2,7 +2,7 @@
 
 The result separates the tasks for now from those for later. On the dashboard's last page of a run, Enter can
 open the plan of a follow-up procedure. If that procedure does one of the remaining tasks, or ends by advising
-it, the page does not list that task, so that the user is not told to do it twice.
+it, the page does not list that task, so that it is not advised twice.
 """
 
 from __future__ import annotations
