@@ -21,7 +21,8 @@ def give_fault(name, world, host):
     has_target = host.is_etcd_working if fault.cause in _STALLS else certificate is not None
     if not has_target or host.unmounted_files is not None:
         return None
-    before = {key: getattr(host, key) for key in ("disk", "clock_offset", "time_source", "crash_lines")}
+    keys = ("assigned_disk", "clock_offset", "time_source", "crash_lines")
+    before = {key: getattr(host, key) for key in keys}
     certificate_before = dict(vars(certificate)) if certificate else {}
     manifest = host.files.get(MANIFESTS["etcd"])
     if fault.cause in _HIDE_DATA:

@@ -100,6 +100,7 @@ class Etcd:
         self.catch_up_seconds = 0.0  # how long a learner needs after each start
         self._last_member_id, self._restore_count = 0xB3, 0
         self._databases, self._states_by_database = {}, {}
+        self._bytes_by_digest = {}  # the size of the database that each snapshot was taken of
 
     @property
     def quorum(self):
@@ -205,7 +206,13 @@ class Etcd:
     def take_snapshot(self, host):
         """Return a snapshot of the host's member, as etcdctl saves it."""
         self.last_saved_state = host.etcd.data.state
-        return _append_digest(self.encode_state(host.etcd.data.state))
+        snapshot = _append_digest(self.encode_state(host.etcd.data.state))
+        self._bytes_by_digest[snapshot[-32:]] = host.etcd.data.file_bytes
+        return snapshot
+
+    def make_file(self, content):
+        """Return a new file. A snapshot takes as much space as its database, however small its content."""
+        return File(content, self._scheduler.now(), disk_bytes=self._bytes_by_digest.get(content[-32:], 0))
 
     def read_snapshot(self, snapshot):
         """Return the state in a snapshot, or None if it is damaged or lacks its digest."""

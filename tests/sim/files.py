@@ -28,6 +28,7 @@ class File:
     content: bytes = b""
     modified: float = 0.0
     mode: int = 0o600
+    disk_bytes: int = 0  # of a snapshot, whose content stands for a database of this size
 
 
 @dataclass(frozen=True)
@@ -52,6 +53,16 @@ class HostFiles(dict):
             path: copy.deepcopy(entry, memo) for path, entry in self.items() if isinstance(entry, MemberData)
         }
         return HostFiles(self | copies)
+
+    def count_bytes(self):
+        """Return the space that the files and the members' databases take."""
+        total = 0
+        for entry in self.values():
+            if type(entry) is File:
+                total += entry.disk_bytes or len(entry.content)
+            elif type(entry) is MemberData:
+                total += entry.file_bytes
+        return total
 
     def list_tree(self, path):
         prefix = f"{path}/"

@@ -413,7 +413,7 @@ def save_current_state(shell, script, directory, manifests, resources, *tools_an
     if not content or not host.is_etcd_working or not host.disk.free:
         files.remove(archive)
         return shell.fail("Error: context deadline exceeded")
-    files[f"{directory}/snapshot_{name}.db"] = File(content, shell.cluster.now)
+    files[f"{directory}/snapshot_{name}.db"] = shell.cluster.etcd.make_file(content)
     return 0
 
 
@@ -587,7 +587,7 @@ def append_to_upload(shell, path, offset, length, codecs):
     # The script creates a part that somebody has deleted, with zeros up to the offset.
     earlier = (_read(shell, f"{path}.part") or b"")[: int(offset)].ljust(int(offset), b"\0")
     content = earlier + shell.stdin[: int(length)]
-    shell.files[f"{path}.part"] = File(content, shell.cluster.now)
+    shell.files[f"{path}.part"] = shell.cluster.etcd.make_file(content)
 
 
 @imitates(upload._DISCARD_SCRIPT)

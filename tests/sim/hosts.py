@@ -119,6 +119,20 @@ class Host:
         self.lost_requests = self.lost_responses = 0  # counts of its next commands whose connection drops
 
     @property
+    def disk(self):
+        """The disk as it was last set, less what has been written since.
+
+        Whatever has filled it completely also takes any space that is freed.
+        """
+        disk = self.assigned_disk
+        free = disk.free and disk.free + self._counted_bytes - self.files.count_bytes()
+        return DiskSpace(disk.path, disk.total, min(max(free, 0), disk.total), disk.inodes_free)
+
+    @disk.setter
+    def disk(self, disk):
+        self.assigned_disk, self._counted_bytes = disk, self.files.count_bytes()
+
+    @property
     def is_on(self):
         return self.power is PowerState.ON
 

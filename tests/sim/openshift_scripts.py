@@ -116,7 +116,7 @@ def _take_backup(shell, *args):
         shell.files.remove(archive)
         raise ScriptFailed("Error: context deadline exceeded")
     _require_disk_space(shell)
-    shell.files[snapshot] = File(content, cluster.now)
+    shell.files[snapshot] = cluster.etcd.make_file(content)
     _announce(shell, f"Snapshot saved at {snapshot}")
     shell.print(f"snapshot db and kube resources are successfully saved to {directory}")
 
