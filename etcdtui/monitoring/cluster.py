@@ -120,7 +120,8 @@ class Cluster:
         # It is kept out of the watch list, because procedures wait for the polls of those watchers.
         self._prometheus = PrometheusWatcher(config, self._state, self.get_login_client)
         self._profile_lock = threading.Lock()
-        self._crashes = CrashMemory()
+        self._crashes = CrashMemory(state)
+        self._state.looping_ids = self._crashes.list_looping_ids(clock())
         self._router_lock = threading.Lock()
         self._router: ApiRouter | None = None
 
@@ -292,7 +293,9 @@ class Cluster:
         probe = prober.probe_member(
             member_id, lambda part: on_progress(self._crashes.add_to(member_id, part))
         )
-        return self._crashes.record(self.view(), member_id, probe)
+        probe = self._crashes.record(self.view(), member_id, probe)
+        self._state.looping_ids = self._crashes.list_looping_ids(self._clock())
+        return probe
 
     def collect_profile(self) -> None:
         """Take a profile and add it to the view. Blocks. Callers at about the same time share one profile."""

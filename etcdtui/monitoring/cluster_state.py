@@ -110,6 +110,7 @@ class ClusterState:
         self.clock = clock
         self.list_login_statuses: Callable[[], list[LoginStatus]] = list
         self.read_abandoned_exchanges: Callable[[], Sequence[AbandonedExchange]] = tuple
+        self.looping_ids: tuple[int, ...] = ()
         self._abandoned_exchanges: Sequence[AbandonedExchange] = ()
         self._settings = settings
         self._own_name = ""
@@ -185,6 +186,7 @@ class ClusterState:
                 audit=self._audit,
                 history=self._history,
                 prometheus=self._prometheus,
+                looping_ids=self.looping_ids,
             )
             self._shared_view = apply_abandoned_exchanges(view, self._abandoned_exchanges)
             return self._shared_view

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from etcdtui.lab.metadata import format_timestamp
+from etcdtui.openshift.host.crash_before_boot import parse_crash_before_boot
 from etcdtui.openshift.host.host_clock import RequestTimes
 from etcdtui.openshift.host.probe_output import parse_member_probe
 from tests.sim.files import LAYOUT
@@ -19,6 +20,15 @@ def read_containers(host, now, log_status=0):
         lines += format_container(host, container, log_status, now)
     output = "\n".join((*lines, f"ended {host_now}", "end", ""))
     return parse_member_probe(output.encode(), host.name, LAYOUT, RequestTimes(now, now)).containers
+
+
+def read_crash_before_boot(host):
+    booted_at, crashed, last = host.last_boot or (0.0, None, None)
+    if crashed is None or crashed.ready_at is None or crashed.signalled_at is not None:
+        return None
+    starts = f"{format_timestamp(crashed.started_at)} {format_timestamp(last.started_at)}"
+    line = f"{crashed.attempt}.log {crashed.finished_at:.0f} {starts} {last.finished_at:.0f} {booted_at:.6f}"
+    return parse_crash_before_boot(line)
 
 
 def format_container(host, container, log_status, now):

@@ -79,6 +79,7 @@ class Host:
         self.files.make_directory(LAYOUT.data)
         self.pods, self.etcd = {}, None  # ``etcd`` is its latest container
         self.previous_etcd = None  # of the same pod
+        self.last_boot = None  # its time, and the last two containers, whose log files have outlived them
         self.etcd_installed_at = self.booted_at  # when its manifest was written
         self.certificates = {}  # by kind
         self.jobs, self.lock = {}, None
@@ -184,6 +185,7 @@ class Host:
 
     def power_on(self):
         assert self.power is PowerState.OFF
+        self.last_boot = self.booted_at, self.previous_etcd, self.etcd
         self.power, self.booted_at = PowerState.ON, self._scheduler.now()
         self.process = self._scheduler.start_process()
         self.start_kubelet()
@@ -312,6 +314,7 @@ class Host:
     def _remove_pod(self, name):
         if name == "etcd":
             self.end_etcd(0)
+            self.last_boot = None  # the kubelet deletes the log files of a pod that is gone
         del self.pods[name]
 
     def _end_short_run(self, now):

@@ -57,6 +57,7 @@ from tests.sim.api_pods import inspect_api_server
 from tests.sim.api_scripts import offers_api
 from tests.sim.cluster import OPENSHIFT_ID
 from tests.sim.connections import CONNECT_TIMEOUT, ApiConnection, SshConnection
+from tests.sim.containers import read_crash_before_boot
 from tests.sim.discovery import Discovery
 from tests.sim.faults import read_release
 from tests.sim.files import LAYOUT
@@ -74,7 +75,6 @@ class Monitor:
     def __init__(
         self, cluster, runtime, config, locations, *, uses_ssh, link_interval=LINK_INTERVAL, first_hosts=None
     ):
-        self._crashes = CrashMemory()
         self._link_interval = link_interval
         self._cluster, self.runtime, self.config, self._uses_ssh = cluster, runtime, config, uses_ssh
         self.name, self.read_only, self.backup_locations = config.name, config.read_only, locations
@@ -83,6 +83,8 @@ class Monitor:
             self.name, self.read_only, self._has_api, locations.max_age, config.host_api
         )
         self._state = ClusterState(settings, self.now)
+        self._crashes = CrashMemory(locations.directory.parent)
+        self._state.looping_ids = self._crashes.list_looping_ids(self.now())
         exchanges = AbandonedExchangeReader(locations.directory.parent / "journal", config)
         # The record of a running replacement is too slow to read at every poll, and would end that list.
         self._state.read_abandoned_exchanges = lambda: () if self._is_replacing() else exchanges.read()
@@ -471,7 +473,12 @@ class Monitor:
     def probe_member(self, member_id, on_progress):
         started_at = self.now()
         probe = self._run_probe(self.refresh_view(CONNECT_TIMEOUT), member_id, started_at)
-        return self._crashes.record(self.view(), member_id, probe)
+        return self._remember_crashes(member_id, probe)
+
+    def _remember_crashes(self, member_id, probe):
+        probe = self._crashes.record(self.view(), member_id, probe)
+        self._state.looping_ids = self._crashes.list_looping_ids(self.now())
+        return probe
 
     def _run_probe(self, view, member_id, started_at):
         cluster = self._cluster
@@ -489,6 +496,9 @@ class Monitor:
         if own_host and cluster.hosts[own_host.name] in sources:
             host, has_host_access = cluster.hosts[own_host.name], own_host.access_method.has_host_access
             inspection = observations.inspect_host(cluster, host, has_host_access=has_host_access)
+            if has_host_access:
+                crash = read_crash_before_boot(host)
+                inspection = replace(inspection, uptime=cluster.now - host.booted_at, crash_before_boot=crash)
             result = replace(
                 result, own_host=inspection, host_evidence=observations.collect_host_evidence(cluster, host)
             )

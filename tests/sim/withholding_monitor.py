@@ -113,7 +113,8 @@ class WithholdingMonitor(Monitor):
             if (item := find_withheld(self.withheld, source, name)) and item.is_silent:
                 limit = PROBE_TIMEOUT if source is Source.PROBE else REQUEST_TIMEOUT
                 self.runtime.sleep(min(self._started_at + item.seconds, started_at + limit) - self.now())
-        return withhold_from_probe(self._cluster, view, member_id, probe, self.withheld)
+        probe = withhold_from_probe(self._cluster, view, member_id, probe, self.withheld)
+        return self._remember_crashes(member_id, probe)
 
     # -- The API
 

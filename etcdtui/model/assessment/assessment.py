@@ -168,12 +168,13 @@ class Assessment:
 
         return diagnose_member(self.view, member_id, probe)
 
-    def measure_loop_run(self, row: MemberHealth, probe: MemberProbeResult) -> float:
-        """Return how long a run of the member's crash loop lasts by this probe, or 0 if it has none."""
+    def measure_crashes(self, row: MemberHealth, probe: MemberProbeResult) -> tuple[float, float]:
+        """Return the length of a run in the member's crash loop, and its probation. Each is 0 without one."""
         from etcdtui.model.diagnosis.evidence import Evidence
-        from etcdtui.model.diagnosis.exit_rules import measure_loop_run
+        from etcdtui.model.diagnosis.exit_rules import measure_loop_run, measure_probation
 
-        return measure_loop_run(Evidence(self.view, self.health, row, probe))
+        evidence = Evidence(self.view, self.health, row, probe)
+        return measure_loop_run(evidence), measure_probation(evidence)
 
     def check_layers(self, row: MemberHealth) -> tuple[Layer, ...]:
         """Return what the view alone shows about each layer of a member."""

@@ -190,6 +190,7 @@ class ClusterView:
     planned_successor: str = ""  # the node that such a run has added in exchange for another
     api_route: ApiRoute = field(default_factory=ApiRoute)
     former_name: str = ""  # derived from --ssh, once the cluster has its own name
+    looping_ids: tuple[int, ...] = ()  # the members that this machine has last seen in a crash loop
 
     @property
     def storage_name(self) -> str:

@@ -8,6 +8,7 @@ from etcdtui.advice_text import Advice
 from etcdtui.guidance.hints import ReadKey, cite_hint
 from etcdtui.model.cluster.probes.probe import (
     ContainerInfo,
+    CrashBeforeBoot,
     CrashPhase,
     CrashSite,
     LogSignature,
@@ -40,7 +41,8 @@ _MIN_PROBE_RECOVERY_SECONDS = 300.0  # A failing probe takes minutes to stop etc
 _SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may have failed to start, after a wait for its peers.
 _MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
 _MIN_WORKING_SECONDS = 30.0
-_RECENT_CRASH_SECONDS = 900.0
+_MIN_PROBATION_SECONDS = 900.0
+_MAX_BOOT_SECONDS = 600.0  # until etcd runs
 _MAX_RECURRENCE_SECONDS = 43200.0  # A rarer crash is unlikely to meet a reboot.
 _SAME_INCIDENT_SECONDS = 3600.0  # between crashes of two members
 _COMPARE_MANIFEST_STEP = "Compare etcd-pod.yaml with its revision, and undo the change"
@@ -85,7 +87,7 @@ class _Restart:
     ended_at: float  # by the host's clock
     previous_run: float
     uptime: float
-    is_routine: bool  # a reboot, or a wait to join
+    is_routine: bool  # a reboot, a wait to join, or a failed start of a member that works now
     seems_cured: bool  # this start has got past the fault that ended the previous run
 
     @property
@@ -271,7 +273,7 @@ def diagnose_slow_loop(evidence: Evidence) -> Diagnosis | None:
 
 def diagnose_earlier_loop(evidence: Evidence) -> Diagnosis | None:
     """Detect a voter that has not yet shown that a reboot or a rollout has ended its loop."""
-    run, uptime = evidence.probe.earlier_loop_run, evidence.container_uptime
+    run, uptime = _get_earlier_loop_run(evidence), evidence.container_uptime
     if not run or uptime is None or not evidence.row.is_voting or not evidence.is_container_running:
         return None
     restart = _find_last_restart(evidence)
@@ -297,32 +299,64 @@ def measure_loop_run(evidence: Evidence) -> float:
         return restart.previous_run
     has_uptime = evidence.is_container_running and evidence.container_uptime is not None
     is_undecided = not has_uptime or diagnose_earlier_loop(evidence)
-    return evidence.probe.earlier_loop_run if is_undecided else 0.0
+    return _get_earlier_loop_run(evidence) if is_undecided else 0.0
 
 
-def describe_recent_crash(evidence: Evidence) -> str:
-    """Return a clause about a crash that may recur, although it shows no loop yet, or ""."""
+def measure_probation(evidence: Evidence) -> float:
+    """Return how long etcd must stay up after a crash that may recur, or 0 if it has, or has not crashed."""
+    probation = max(
+        _measure_probation_after_restart(evidence),
+        _measure_probation_after_boot(evidence),
+        evidence.probe.earlier_probation,
+    )
+    uptime = evidence.container_uptime if evidence.is_container_running else None
+    return 0.0 if uptime is not None and uptime >= probation else probation
+
+
+def _measure_probation_after_restart(evidence: Evidence) -> float:
     restart = _find_last_restart(evidence)
     if restart is None or not restart.container.attempt:
-        return ""
+        return 0.0
+    restarts, run = restart.container.attempt, restart.previous_run
     # After a short run, a successful start suggests that the cause is gone, but does not prove it.
-    may_recur = (
-        restart.container.attempt >= MIN_LOOP_RESTARTS and restart.previous_run >= _MIN_WORKING_SECONDS
-    )
+    may_recur = restarts >= MIN_LOOP_RESTARTS and run >= _MIN_WORKING_SECONDS
     if restart.is_routine or (restart.seems_cured and not may_recur):
-        return ""
+        return 0.0
     if restart.was_asked_to_stop and not restart.previous.failed_probe:
-        return ""
-    limit = _RECENT_CRASH_SECONDS
-    if restart.container.attempt >= MIN_LOOP_RESTARTS and restart.previous_run <= _MAX_RECURRENCE_SECONDS:
-        limit = max(limit, 2 * restart.previous_run)
-    if restart.uptime > limit:
-        return ""
-    ending = "a failed probe" if restart.previous.failed_probe else "a crash"
-    return (
-        f"etcd on {evidence.name} was restarted {format_duration(restart.uptime)} ago after {ending} "
-        f"(exit code {restart.previous.exit_code}, {format_count(restart.container.attempt, 'restart')})"
+        return 0.0
+    is_repeated = restarts >= MIN_LOOP_RESTARTS and not _has_booted_since(
+        evidence, restart.ended_at - 2 * run
     )
+    return _choose_probation(run if is_repeated else 0.0)
+
+
+def _measure_probation_after_boot(evidence: Evidence) -> float:
+    host = evidence.probe.own_host
+    if host is None or host.uptime is None or (crash := host.crash_before_boot) is None:
+        return 0.0
+    probation = _choose_probation(crash.run if _is_repeated(crash) else 0.0)
+    is_over = crash.next_run >= probation or host.uptime > probation + _MAX_BOOT_SECONDS
+    return 0.0 if is_over else probation
+
+
+def _choose_probation(crash_interval: float) -> float:
+    """``crash_interval`` is 0 unless the crash is one of several."""
+    is_frequent = crash_interval <= _MAX_RECURRENCE_SECONDS
+    return max(_MIN_PROBATION_SECONDS, 2 * crash_interval if is_frequent else 0.0)
+
+
+def _is_repeated(crash: CrashBeforeBoot) -> bool:
+    """The count of restarts includes reboots."""
+    return crash.restarts >= MIN_LOOP_RESTARTS and crash.host_uptime >= 2 * crash.run
+
+
+def _get_earlier_loop_run(evidence: Evidence) -> float:
+    """Return the length of a run in a loop that the host's log files or an earlier probe show, or 0."""
+    crash = evidence.probe.own_host.crash_before_boot if evidence.probe.own_host else None
+    if crash is None or not _is_repeated(crash) or not _measure_probation_after_boot(evidence):
+        return evidence.probe.earlier_loop_run
+    is_loop = crash.next_run / 2 < crash.run <= MAX_LOOP_RUN_SECONDS
+    return crash.run if is_loop else evidence.probe.earlier_loop_run
 
 
 def _find_last_restart(evidence: Evidence) -> _Restart | None:
@@ -336,8 +370,10 @@ def _find_last_restart(evidence: Evidence) -> _Restart | None:
     # A successful start shows nothing about a fault that takes time to end etcd, such as a lack of memory.
     may_recur = previous.exit_code not in CLEAN_EXIT_CODES and previous_run > _SHORT_RUN_SECONDS
     seems_cured = previous.is_cause_resolved and not may_recur
-    is_routine = previous.startup is not StartupPhase.FINISHED or _has_booted_since(
-        evidence, previous.finished
+    is_routine = (
+        previous.startup is not StartupPhase.FINISHED
+        or (previous.has_never_served and evidence.row.is_current)
+        or _has_booted_since(evidence, previous.finished)
     )
     return _Restart(container, previous, previous.finished, previous_run, uptime, is_routine, seems_cured)
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice
-from etcdtui.guidance.hints import cite_hint
+from etcdtui.guidance.hints import ReadKey, cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
@@ -14,7 +14,7 @@ from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause, OnRestart, Trait, has_trait
 from etcdtui.model.diagnosis.evidence import Evidence
-from etcdtui.model.diagnosis.exit_rules import describe_recent_crash
+from etcdtui.model.diagnosis.exit_rules import measure_probation
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind
@@ -93,13 +93,10 @@ def warn_of_weakened_peers(situation: Situation) -> Iterator[Obstacle]:
     for row in situation.peers:
         if not row.is_voting or find_imminent_failure(view, row):
             continue  # other rules refuse
-        probe = view.probes.get(row.member.id)
-        reasons = [describe_recent_crash(Evidence(view, situation.health, row, probe)) if probe else ""]
-        reports = filter(None, diagnose_all_members(view).get(row.member.id, ()))
-        reasons += [report.summary for report in reports if has_trait(report.cause, Trait.EARLY_WARNING)]
         hint = cite_hint("If you can wait, diagnose it first", situation.diagnosis_hint)
-        for reason in filter(None, reasons):
-            yield Obstacle.from_warning(Refusal.MEMBER_UNHEALTHY, reason, hint)
+        for report in diagnose_all_members(view).get(row.member.id, ()):
+            if report and has_trait(report.cause, Trait.EARLY_WARNING):
+                yield Obstacle.from_warning(Refusal.MEMBER_UNHEALTHY, report.summary, hint)
 
 
 def warn_of_learners(situation: Situation) -> Iterator[Obstacle]:
@@ -220,7 +217,7 @@ def _report_lag(rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:
 
 
 def require_dependable_peers(situation: Situation) -> Iterator[Obstacle]:
-    return _report_imminent_failures(situation, situation.peers)
+    return _report_doubtful_votes(situation, situation.peers)
 
 
 def require_dependable_target(situation: Situation) -> Iterator[Obstacle]:
@@ -254,13 +251,32 @@ def _accept_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]
     for row in rows:
         name = row.member.label
         acceptance = Acceptance(f"Accept that {name} may fail", f"{name} may fail", name)
-        for obstacle in _report_imminent_failures(situation, [row]):
+        for obstacle in _report_doubtful_votes(situation, [row]):
             if obstacle.kind is ObstacleKind.UNCHECKED:
                 yield obstacle
             else:
                 yield replace(
                     obstacle, code=Refusal.QUORUM_AT_RISK, kind=ObstacleKind.RISK, acceptance=acceptance
                 )
+
+
+def _report_doubtful_votes(situation: Situation, rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:
+    """Also yield the members that have crashed recently. That ends by itself, so it waits for no step."""
+    view = situation.view
+    for row in rows:
+        yield from _report_imminent_failures(situation, [row])
+        probe = view.probes.get(row.member.id)
+        if probe is None or not row.is_voting or find_imminent_failure(view, row):
+            continue
+        evidence = Evidence(view, situation.health, row, probe)
+        if probation := measure_probation(evidence):
+            uptime = evidence.container_uptime if evidence.is_container_running else None
+            hint = Advice(
+                f"Wait {format_duration(probation - (uptime or 0.0))} to see whether it stays up.",
+                cite_hint("Its log may show why it ended", view.hints.format_key(ReadKey.LOGS)),
+            )
+            reason = f"{row.member.label} has crashed recently, and may do so again"
+            yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint)
 
 
 def _report_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:

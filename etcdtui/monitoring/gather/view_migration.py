@@ -17,7 +17,7 @@ from etcdtui.model.cluster.platform import HostFacts, OperatorFacts
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, PartialLists, PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
-from etcdtui.model.cluster.probes.probe import HostInspection, MemberProbeResult
+from etcdtui.model.cluster.probes.probe import ContainerInfo, HostInspection, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.sources.origin import Origin
 from etcdtui.monitoring.gather.typed_json import NOT_SAVED
@@ -123,6 +123,12 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(EtcdOperatorFacts, "has_other_overrides"),
         Added(PartialLists, "nodes", []),
         Added(PartialLists, "pods", []),
+    ),
+    6: (
+        Added(ClusterView, "looping_ids", []),
+        Added(ContainerInfo, "has_never_served", False),
+        Added(HostInspection, "crash_before_boot", None),
+        Added(MemberProbeResult, "earlier_probation", 0.0),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

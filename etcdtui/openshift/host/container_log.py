@@ -10,7 +10,7 @@ from etcdtui.etcd.logs.catalogue import SERVING
 from etcdtui.etcd.logs.go_stack import is_stack_line
 from etcdtui.etcd.logs.quotes import quote_log_message
 from etcdtui.model.cluster.probes.probe import FATAL_LOG_WEIGHT, ContainerInfo, StartupPhase
-from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
+from etcdtui.openshift.host.etcd_startup import has_never_served, parse_own_peer_url, parse_startup_phase
 from etcdtui.text import sanitize
 
 MAX_DISPLAYED_LOG_LINES = 50
@@ -33,6 +33,7 @@ def add_log(container: ContainerInfo, log: Iterable[str], now: float | None) -> 
             run_seconds=run_seconds,
         ),
         startup=parse_startup_phase(lines, run_seconds),
+        has_never_served=has_never_served(lines),
         peer_url=container.peer_url or sanitize(parse_own_peer_url(lines), 200),
     )
 

@@ -44,6 +44,12 @@ def parse_startup_phase(lines: Sequence[str], uptime: float = 0.0) -> StartupPha
     return StartupPhase.FINISHED
 
 
+def has_never_served(lines: Sequence[str]) -> bool:
+    """Return whether the log reaches back to etcd's start, and does not show it ready for clients."""
+    has_start = any(line.startswith("+ exec ") for line in lines)
+    return has_start and not any("ready to serve client requests" in line for line in lines)
+
+
 def parse_own_peer_url(lines: Sequence[str]) -> str:
     """Return the peer URL that the container looks for in the member list, or "" if it is not logged."""
     for line in reversed(lines):

@@ -23,6 +23,7 @@ from etcdtui.model.cluster.probes.probe import (
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.openshift.host import host_clock
 from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
+from etcdtui.openshift.host.crash_before_boot import parse_crash_before_boot
 from etcdtui.openshift.host.disk_usage import parse_usage
 from etcdtui.openshift.host.host_output import parse_time_source
 from etcdtui.openshift.host.kubelet_kills import explain_exit
@@ -98,6 +99,7 @@ def parse_member_probe(
         disk_contents=parse_usage(tuple(lines[:first_container])).contents,
         load=_parse_load_average(sections.get("load", ())),
         uptime=_parse_float(get_first_line(sections, "uptime")),
+        crash_before_boot=parse_crash_before_boot(get_first_line(sections, "crash-before-boot")),
     )
 
 

@@ -8,6 +8,7 @@
 . ./chrony.sh
 . ../common/largest.sh
 . ../common/container_logs.sh
+. ../common/crash_before_boot.sh
 
 limit=$1 manifest=$2 data=$3 lines=$4 tail=$5
 # shellcheck disable=SC2016
@@ -28,6 +29,7 @@ if [ -f "$manifest" ]; then printf 'manifest yes\n'; else printf 'manifest no\n'
 stat -c %Z "$manifest" 2>/dev/null | told placed
 { cut -d ' ' -f 1 /proc/loadavg && getconf _NPROCESSORS_ONLN; } 2>/dev/null | told load
 cut -d ' ' -f 1 /proc/uptime 2>/dev/null | told uptime
+print_crash_before_boot "$limit" "$6/log/pods"
 folder=$(near "$data")
 blocks=$(timeout -k 1 "$limit" df -Pk "$folder" 2>/dev/null | tail -n 1)
 printf 'df %s\n' "$blocks"

@@ -24,7 +24,7 @@ from tests.search.case import parse_case
 from tests.search.trial import Trials
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3, OPENSHIFT_ID
 from tests.sim.cron_backups import take_cron_backup
-from tests.sim.faults import inject, keep_restarting, update_openshift
+from tests.sim.faults import inject, keep_restarting, start_rollout, update_openshift
 
 pytestmark = pytest.mark.tier("ci")
 UPDATE_BACKUP_DIRECTORY = "/etc/kubernetes/cluster-backup/upgrade-backup-4.12.40-2026-09-21_141320"
@@ -80,6 +80,28 @@ def test_member_is_replaced_after_an_update_beside_one_that_crashes_every_few_mi
     cluster.hosts[NODE_1].restart_exit_code = None
     etcdtui.run(etcdtui.plan(ReplaceRequest(0xA3)))
     assert len(cluster.voting_hosts) == 5
+
+
+@pytest.mark.parametrize(("event", "machine"), [("reboot", "colleague"), ("rollout", ".")])
+def test_crashes_still_count_in_a_new_process_after_etcd_has_got_a_new_start(simulate, event, machine):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    host = cluster.hosts[NODE_3]
+    keep_restarting(cluster, NODE_3, 137, 600)
+    assert ask(etcdtui, "status").exit_code == 1
+    host.restart_exit_code = None
+    if event == "reboot":
+        inject(cluster, "off", NODE_3)
+        host.power_on()
+    else:
+        start_rollout(cluster)
+        cluster.advance_until(lambda: not host.etcd.attempt)
+    cluster.advance(600)
+    directory = etcdtui.directory / machine
+    assert "kept ending" in run_command(cluster, directory, f"maintenance {NODE_2}").text
+    assert run_command(cluster, directory, "status").exit_code == 1
+    cluster.advance(900)
+    assert ask(etcdtui, f"maintenance {NODE_2}").exit_code == 0
 
 
 def test_node_check_warns_of_another_members_almost_full_disk(simulate):

@@ -127,6 +127,7 @@ class ContainerInfo:
     is_cause_resolved: bool = False  # its log named why it exited, and a later run got past that
     failed_probe: str = ""  # "liveness" or "startup" if the kubelet stopped this run for that probe
     probe_kills: int = 0  # how many recent runs, up to this one, the kubelet stopped for a failed probe
+    has_never_served: bool = False  # False too if its log does not reach back to etcd's start
 
     @property
     def is_running(self) -> bool:
@@ -171,6 +172,16 @@ class DataDirectoryInfo:
 
 
 @dataclass(frozen=True, slots=True)
+class CrashBeforeBoot:
+    """etcd's last crash before its host was rebooted. Durations are in seconds."""
+
+    restarts: int  # of the pod, including the one after the crash
+    run: float  # that the crash ended
+    host_uptime: float  # at that time
+    next_run: float  # that the reboot ended
+
+
+@dataclass(frozen=True, slots=True)
 class HostInspection:
     """The current state of the member's own host."""
 
@@ -195,6 +206,7 @@ class HostInspection:
     disk_contents: DiskContents | None = None  # None if not measured, as on a disk that has space
     # When the manifest was written or moved there, by the host's clock. None if there is none, or if unknown.
     manifest_placed_at: float | None = None
+    crash_before_boot: CrashBeforeBoot | None = None  # None too if the host does not show it
 
     @property
     def latest_container(self) -> ContainerInfo | None:
@@ -271,6 +283,7 @@ class MemberProbeResult:
     unfinished: tuple[str, ...] = ()  # the results that were still outstanding when the probe ended
     api_server: ApiServerInspection | None = None  # on its host; only while the API is down beside etcd
     earlier_loop_run: float = 0.0  # seconds that a run lasted in a loop that an earlier probe has shown
+    earlier_probation: float = 0.0  # seconds that etcd must stay up after a crash that one has shown
 
     @property
     def is_complete(self) -> bool:

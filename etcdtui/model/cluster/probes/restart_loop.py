@@ -18,9 +18,9 @@ RECENT_KILLS_SECONDS = 1800.0
 
 
 def may_be_in_restart_loop(view: ClusterView, row: MemberHealth) -> bool:
-    """Return whether etcd has started recently, and its pod is not known to have had few restarts."""
+    """Return whether etcd has started recently, unless it is known to have had few restarts."""
     pod = None if isinstance(view.platform.pods, Unknown) else row.pod
-    if pod is not None and pod.etcd_exits < MIN_LOOP_RESTARTS:
+    if pod is not None and pod.etcd_exits < MIN_LOOP_RESTARTS and row.member.id not in view.looping_ids:
         return False
     if pod is not None and view.now - pod.ready_changed_at < MAX_LOOP_RUN_SECONDS:
         return True

@@ -8,14 +8,21 @@ import pytest
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.cluster.probes.probe import ContainerInfo, HostInspection, MemberProbeResult
+from etcdtui.model.cluster.probes.probe import (
+    ContainerInfo,
+    CrashBeforeBoot,
+    HostInspection,
+    MemberProbeResult,
+)
 from etcdtui.model.cluster.probes.restart_loop import may_be_in_restart_loop
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import DiskMetrics
-from etcdtui.model.obstacles.obstacle import ObstacleKind
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.table import list_obstacles
 from etcdtui.model.planning.node_maintenance import check_take_down
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.crash_memory import CrashMemory
@@ -163,38 +170,114 @@ def test_loop_counts_although_the_journal_reaches_back_to_only_one_probe_kill():
     assert assess_cluster(make_healthy_view().add_probe(0xA3, probe)).dependable_quorum.fault_tolerance == 0
 
 
-def test_repeated_short_runs_whose_cause_seems_gone_are_a_warning_before_a_reboot():
-    view = make_healthy_view().add_probe(0xA3, make_probe(run=100, exit_code=2, is_cause_resolved=True))
-    warnings = (o.sentence for o in check_take_down(view, 0xA2).obstacles if o.kind is ObstacleKind.WARNING)
-    assert any("after a crash" in sentence for sentence in warnings)
+def is_reboot_refused(probe):
+    """Return whether this probe of masternode3 keeps masternode2 up."""
+    blockers = check_take_down(make_healthy_view().add_probe(0xA3, probe), 0xA2).blockers
+    return any(blocker.code is Refusal.MEMBER_UNHEALTHY for blocker in blockers)
+
+
+def test_repeated_short_runs_whose_cause_seems_gone_refuse_a_reboot():
+    assert is_reboot_refused(make_probe(run=100, exit_code=2, is_cause_resolved=True))
+
+
+def test_member_whose_runs_never_served_before_it_joined_has_not_crashed():
+    probe = make_probe(exit_code=2, has_never_served=True)
+    assert assess_cluster(make_healthy_view().add_probe(0xA3, probe)).get_diagnosis(0xA3) is None
+    assert not is_reboot_refused(probe)
+
+
+def record(directory, probe, age=0):
+    """Return the probe as a new process completes it, ``age`` seconds later on a host without a past."""
+    if age:
+        probe = replace(probe, started_at=NOW + age, own_host=replace(probe.own_host, clock_offset=-age))
+    return CrashMemory(directory).record(make_healthy_view(), 0xA3, probe)
 
 
 @pytest.mark.parametrize("erased", [{"restarts": 0}, {"host_uptime": 35}], ids=["rollout", "reboot"])
-def test_loop_is_remembered_until_the_member_has_run_twice_as_long(erased):
-    view, memory = make_healthy_view(), CrashMemory()
-
+def test_loop_is_remembered_until_the_member_has_run_twice_as_long(erased, tmp_path):
     def count_spare_votes(probe):
-        probe = memory.record(view, 0xA3, probe)
-        return assess_cluster(view.add_probe(0xA3, probe)).dependable_quorum.fault_tolerance
+        view = make_healthy_view().add_probe(0xA3, record(tmp_path, probe))
+        return assess_cluster(view).dependable_quorum.fault_tolerance
 
     assert count_spare_votes(make_probe(run=300, exit_code=2)) == 0
+    assert CrashMemory(tmp_path).list_looping_ids(NOW) == (0xA3,)
     assert count_spare_votes(make_probe(run=10, uptime=30, **erased)) == 0
     assert count_spare_votes(make_probe(run=10, uptime=601, restarts=0)) == 1
     assert count_spare_votes(make_probe(run=10, uptime=30, **erased)) == 1
+    assert CrashMemory(tmp_path).list_looping_ids(NOW) == ()
 
 
-def test_unfinished_probe_has_the_remembered_loop_for_two_hours():
-    memory = CrashMemory()
-    memory.record(make_healthy_view(), 0xA3, make_probe(run=300, exit_code=2))
-    runs = [memory.add_to(0xA3, MemberProbeResult(NOW + age)).earlier_loop_run for age in (60, 7201)]
-    assert runs == [300, 0]
+def test_single_crash_is_remembered_until_the_member_has_stayed_up(tmp_path):
+    record(tmp_path, make_probe(restarts=1, exit_code=137))
+    probes = (record(tmp_path, make_probe(restarts=0, uptime=uptime)) for uptime in (30, 900, 30))
+    assert list(map(is_reboot_refused, probes)) == [True, False, False]
 
 
-def test_probe_without_evidence_does_not_renew_the_remembered_loop():
-    view, memory = make_healthy_view(), CrashMemory()
+def test_probe_without_evidence_neither_renews_nor_ends_the_memory(tmp_path):
+    record(tmp_path, make_probe(run=300, exit_code=2))
+    assert record(tmp_path, MemberProbeResult(NOW + 8000)).earlier_loop_run == 300
+    runs = [CrashMemory(tmp_path).add_to(0xA3, MemberProbeResult(NOW + age)) for age in (8100, 8101)]
+    assert [probe.earlier_loop_run for probe in runs] == [300, 0]
+
+
+def test_slower_command_does_not_erase_a_crash_that_was_seen_after_its_probe(tmp_path):
+    record(tmp_path, make_probe(restarts=1, exit_code=137), age=5)
+    record(tmp_path, make_probe(restarts=0, uptime=86400))
+    assert is_reboot_refused(record(tmp_path, make_probe(restarts=0), age=600))
+
+
+@pytest.mark.parametrize(
+    "content", [b"", b"\xff", b"[]", b'{"other": 1}', b'{"probation": null}', b'{"probation": Infinity}']
+)
+def test_damaged_memory_is_ignored_and_replaced(tmp_path, content):
+    (tmp_path / "crashes").mkdir()
+    (tmp_path / "crashes/a3.json").write_bytes(content)
+    assert not is_reboot_refused(record(tmp_path, make_probe(restarts=0)))
+    record(tmp_path, make_probe(restarts=1, exit_code=137))
+    assert is_reboot_refused(record(tmp_path, make_probe(restarts=0)))
+
+
+def test_process_that_cannot_write_its_state_still_remembers(tmp_path):
+    (tmp_path / "crashes").touch()
+    view, memory = make_healthy_view(), CrashMemory(tmp_path)
     memory.record(view, 0xA3, make_probe(run=300, exit_code=2))
-    assert memory.record(view, 0xA3, MemberProbeResult(NOW + 7000)).earlier_loop_run == 300
-    assert memory.add_to(0xA3, MemberProbeResult(NOW + 7201)).earlier_loop_run == 0
+    assert is_reboot_refused(memory.record(view, 0xA3, make_probe(restarts=0)))
+    assert memory.list_looping_ids(NOW) == (0xA3,)
+
+
+@pytest.mark.parametrize(
+    ("crash", "uptime", "host_uptime", "is_refused"),
+    [
+        pytest.param(CrashBeforeBoot(1, 86400, 86500, 60), 30, 90, True, id="one crash"),
+        pytest.param(CrashBeforeBoot(1, 86400, 86500, 60), 900, 960, False, id="up since the boot"),
+        pytest.param(CrashBeforeBoot(1, 86400, 86500, 900), 30, 90, False, id="up before the boot"),
+        pytest.param(CrashBeforeBoot(1, 86400, 86500, 60), 30, 7200, False, id="later restart"),
+        pytest.param(CrashBeforeBoot(5, 7200, 86400, 3600), 7000, 7060, True, id="every two hours"),
+    ],
+)
+def test_crash_before_a_reboot_counts_without_a_memory(crash, uptime, host_uptime, is_refused):
+    probe = make_probe(restarts=0, uptime=uptime, host_uptime=host_uptime)
+    probe = replace(probe, own_host=replace(probe.own_host, crash_before_boot=crash))
+    assert is_reboot_refused(probe) is is_refused
+
+
+@pytest.mark.parametrize(
+    ("action", "kinds"),
+    [
+        (Action.TAKE_DOWN, [ObstacleKind.FAULT]),
+        (Action.DEFRAGMENT, [ObstacleKind.FAULT]),
+        (Action.RENEW_EXPIRING_CERTIFICATE, [ObstacleKind.FAULT]),
+        (Action.RENEW_INVALID_CERTIFICATE, [ObstacleKind.RISK]),
+        (Action.CLEAR_NOSPACE, [ObstacleKind.RISK]),
+        (Action.EXCHANGE, [ObstacleKind.RISK]),
+        (Action.ROLL_OUT, [ObstacleKind.RISK]),
+        (Action.REPAIR, []),
+    ],
+)
+def test_recent_crash_refuses_what_spends_a_vote_and_a_cure_needs_a_phrase(action, kinds):
+    view = make_healthy_view().add_probe(0xA3, make_probe(restarts=1, exit_code=137))
+    obstacles = list_obstacles(view, action, find_member_node(view, 0xA2))
+    assert [obstacle.kind for obstacle in obstacles if "crashed" in obstacle.reason] == kinds
 
 
 def test_slow_loop_does_not_hide_a_stopped_kubelet():
@@ -205,19 +288,18 @@ def test_slow_loop_does_not_hide_a_stopped_kubelet():
 
 
 @pytest.mark.parametrize(
-    ("changes", "is_named"),
+    ("changes", "is_refused"),
     [
         pytest.param({"restarts": 1, "run": 86400}, True, id="first crash"),
         pytest.param({"restarts": 2}, True, id="second crash"),
         pytest.param({"run": 7200, "uptime": 7000}, True, id="every two hours"),
         pytest.param({"restarts": 1, "uptime": 1000}, False, id="one crash a while ago"),
         pytest.param({"run": 30 * 86400, "uptime": 3600}, False, id="once a month"),
+        pytest.param({"run": 7200, "uptime": 1000, "host_uptime": 8300}, False, id="restarts were reboots"),
         pytest.param({"restarts": 1, "exit_code": 0}, False, id="asked to stop"),
         pytest.param({"restarts": 1, "host_uptime": 35}, False, id="power cut"),
         pytest.param({"restarts": 0}, False, id="rollout"),
     ],
 )
-def test_node_check_warns_of_another_members_crash_that_may_recur(changes, is_named):
-    view = make_healthy_view().add_probe(0xA3, make_probe(**{"exit_code": 137} | changes))
-    obstacles = [o for o in check_take_down(view, 0xA2).obstacles if o.code is Refusal.MEMBER_UNHEALTHY]
-    assert [obstacle.kind for obstacle in obstacles] == [ObstacleKind.WARNING] * is_named
+def test_node_check_refuses_beside_a_crash_that_may_recur(changes, is_refused):
+    assert is_reboot_refused(make_probe(**{"exit_code": 137} | changes)) is is_refused
