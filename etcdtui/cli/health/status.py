@@ -44,7 +44,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
             "etcdtui status --ssh core@masternode1 --json",
             "etcdtui status --from must-gather.tar.gz",
         ),
-        codes={0: "healthy", 1: "degraded", 2: "no quorum", 3: "unknown"},
+        codes={0: "healthy", 1: "degraded, or a member is about to fail", 2: "no quorum", 3: "unknown"},
     )
     command.add_argument("--json", action="store_true", help="print JSON (see etcdtui help json)")
     command.add_argument(
@@ -128,7 +128,7 @@ def _review_logs(saved: SavedCluster | None) -> LogReview | None:
 
 
 def _run_status_command(options: argparse.Namespace) -> int:
-    """Print the status, and return the health level."""
+    """Print the status, and return its exit code."""
     from etcdtui.cli.health.status_text import choose_exit_code, format_status, status_to_json
     from etcdtui.model.assessment.assessment import assess_cluster
 

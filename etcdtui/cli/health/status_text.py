@@ -51,8 +51,10 @@ _LEVEL_TONES = {
 
 
 def choose_exit_code(assessment: Assessment, fail_on: str | None) -> int:
-    """Return the health level. With ``fail_on``, the findings decide between healthy and degraded."""
+    """Return the health level, but 1 beside a doubtful vote. With ``fail_on``, findings decide on 0 or 1."""
     level = assessment.health.level
+    if fail_on is None and level is HealthLevel.HEALTHY:
+        return int(assessment.dependable_quorum.healthy < assessment.health.quorum.healthy)
     if fail_on is None or level in (HealthLevel.NO_QUORUM, HealthLevel.UNKNOWN):
         return int(level)
     failing = (Severity.CRITICAL, Severity(fail_on))
@@ -78,7 +80,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
         "saved": origin_to_json(view.origin),
         "verdict": health.level.json_value,
         "headline": assessment.headline[0],
-        "exit_code": int(health.level),
+        "exit_code": choose_exit_code(assessment, None),
         "sentence": health.summary,
         "source": health.source,
         "age": _round_seconds(health.age),

@@ -51,7 +51,7 @@ def test_member_with_a_full_disk_is_no_spare_vote(simulate):
     assessment = assess(etcdtui)
     status = status_to_json(assessment)
     assert (status["verdict"], status["headline"], status["can_lose"]) == ("HEALTHY", "WARNING", 0)
-    assert (choose_exit_code(assessment, None), choose_exit_code(assessment, "critical")) == (0, 1)
+    assert (choose_exit_code(assessment, None), choose_exit_code(assessment, "critical")) == (1, 1)
     assert [check_take_down(assessment.view, id_).allowed for id_ in (0xA2, 0xA3)] == [False, True]
 
 
