@@ -115,6 +115,8 @@ class DatabaseFull(WriteUnconfirmed):
 class HostKeyUnknown(EtcdTuiError):
     """An SSH host has no entry in any known_hosts file. ``fingerprint`` has the form ``SHA256:…``."""
 
+    is_first_key = False  # set if it is not a jump host's, and all known_hosts files could be read
+
     def __init__(self, host: str, port: int, key_type: str, fingerprint: str, line: str) -> None:
         address = host if port == 22 else f"{host}:{port}"
         super().__init__(
@@ -132,6 +134,10 @@ class HostKeyChanged(EtcdTuiError):
 
 class AuthFailed(EtcdTuiError):
     """SSH or the API refused the login."""
+
+
+class HostNotReady(AuthFailed):
+    """An SSH host accepted the key and then closed the connection, as it does while it boots."""
 
 
 class SudoRefused(EtcdTuiError):

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import EtcdTuiError, TimedOut
-from etcdtui.remote.runner import CommandResult, Runner, Stream
+from etcdtui.remote.runner import CommandResult, Runner, Stream, pin_host_key
 from etcdtui.text import format_shell_command
 
 MAX_RECORDS = 500
@@ -150,6 +150,9 @@ class LoggedRunner:
             self._log.record_finish(number, None, _describe_error(error))
             raise
         return _LoggedStream(stream, lambda status, error: self._log.record_finish(number, status, error))
+
+    def pin_host_key(self, fingerprint: str) -> Runner:
+        return LoggedRunner(pin_host_key(self._inner, fingerprint), self._log)
 
     def reconnect(self) -> None:
         self._inner.reconnect()

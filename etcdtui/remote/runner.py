@@ -87,6 +87,20 @@ class Runner(Protocol):
 
 
 @runtime_checkable
+class HostKeyPinning(Protocol):
+    def pin_host_key(self, fingerprint: str) -> Runner:
+        """Return a runner with connections of its own, which accepts this key if the host has no known one.
+
+        Nobody has compared that key, so send no secret through it. It is closed with this runner.
+        """
+
+
+def pin_host_key(runner: Runner, fingerprint: str) -> Runner:
+    """A runner that does not use SSH has no key to accept."""
+    return runner.pin_host_key(fingerprint) if isinstance(runner, HostKeyPinning) else runner
+
+
+@runtime_checkable
 class LoginStatus(Protocol):
     """What a runner that logs in over SSH reports about its logins. Nothing here blocks."""
 

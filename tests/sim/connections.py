@@ -6,6 +6,7 @@ from etcdtui import errors
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.remote.runner import CommandResult
+from etcdtui.remote.ssh import pool
 from tests.sim.api import ApiReader
 from tests.sim.shell import Shell
 
@@ -16,9 +17,15 @@ SSH_ERRORS = {
     "silent": lambda name: errors.TimedOut(f"{name} does not answer on port 22."),
     "refused": lambda name: errors.ConnectionRefused(f"{name} refuses connections on port 22."),
     "login": lambda name: errors.AuthFailed(f"{name} refuses the key."),
-    "unknown key": lambda name: errors.HostKeyUnknown(name, 22, "ssh-ed25519", f"SHA256:{name}", name),
+    "unknown key": lambda name: make_unknown_key_error(name, f"SHA256:{name}"),
     "host key": lambda name: errors.HostKeyChanged(f"The host key of {name} has changed."),
 }
+
+
+def make_unknown_key_error(name, fingerprint):
+    error = errors.HostKeyUnknown(name, 22, "ssh-ed25519", fingerprint, name)
+    error.is_first_key = True
+    return error
 
 
 class Connection:
@@ -81,13 +88,47 @@ class Connection:
 
 
 class SshConnection(Connection):
+    """In sshd's order: it presents its key, checks the user's, and then asks PAM."""
+
+    _pinned_key, _retry_at = "", 0.0
+
+    def __init__(self, cluster, name):
+        super().__init__(cluster, name)
+        self._pinned = {}
+
+    def pin_host_key(self, fingerprint):
+        connection = self._pinned.setdefault(fingerprint, PinnedSshConnection(self._cluster, self.host))
+        connection._pinned_key = fingerprint
+        return connection
+
     def find_error(self, argv):
-        host = self._cluster.hosts[self.host]
+        host, now = self._cluster.hosts[self.host], self._cluster.now
         fault = host.ssh_fault if host.is_on else "silent"
-        return SSH_ERRORS[fault](self.host) if fault else None
+        if fault == "unknown key":
+            fingerprint = host.key_fingerprint or f"SHA256:{self.host}"
+            if not self._pinned_key:
+                return make_unknown_key_error(self.host, fingerprint)
+            fault = "" if fingerprint == self._pinned_key else "host key"
+        if fault:
+            return SSH_ERRORS[fault](self.host)
+        is_booting = host.nologin_seconds and now < host.booted_at + host.nologin_seconds
+        if not (is_booting or now < self._retry_at):
+            return None
+        error = errors.HostNotReady(f"{self.host} accepts the key, but does not let core log in yet.")
+        if now >= self._retry_at:
+            self._retry_at = now + pool.choose_retry_delay(error, 0)
+        return error
 
     def _run_in(self, shell, argv):
         return shell.run_as_user(argv)
+
+
+class PinnedSshConnection(SshConnection):
+    """Nobody has compared its key, so it may carry commands, but no data."""
+
+    def run(self, argv, *, timeout, stdin=b""):
+        assert not stdin, f"{argv} sent data to a host whose key is not trusted"
+        return super().run(argv, timeout=timeout)
 
 
 class ApiConnection(Connection):

@@ -117,6 +117,8 @@ class Host:
         self.script_forgets_pods = False  # cluster-restore.sh starts only etcd
         self.api_fault = ""  # why its API server does not serve: a key of ``faults.API_SERVER_FAULTS``
         self.ssh_fault = ""  # a key of ``connections.SSH_ERRORS``
+        self.key_fingerprint = ""  # of an unknown SSH key, once that has changed
+        self.nologin_seconds = 0.0  # after each boot, for which pam_nologin refuses the user
         self.lost_requests = self.lost_responses = 0  # counts of its next commands whose connection drops
 
     @property

@@ -63,9 +63,8 @@ class SshCommand:
                 if time.monotonic() - requested_at >= session_timeout:
                     link.retired = True
                     raise TimedOut(
-                        f"{name} accepts connections but does not answer: "
-                        f"no session within {session_timeout:.2g} s.",
-                        "Its sshd is frozen or the machine is overloaded. Check its console.",
+                        f"{name} does not answer: no session within {session_timeout:.2g} s.",
+                        "The machine may be off, cut off or overloaded. Check its console.",
                     ) from exc
                 if link.transport.is_active():
                     # paramiko stores one reason for all threads, so one of two refusals may come without any.

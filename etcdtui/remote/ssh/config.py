@@ -62,6 +62,7 @@ class SshTarget:
     ignored_keywords: tuple[str, ...] = ()
     connect_timeout: float = 0.0  # seconds, or 0 if it is not set
     compression: bool | None = None  # None if it is not set
+    pinned_key: str = ""  # the fingerprint to accept if no key of the host is known
 
 
 def resolve_target(

@@ -22,6 +22,7 @@ from etcdtui.errors import (
     ForwardingRefused,
     HostKeyChanged,
     HostKeyUnknown,
+    HostNotReady,
     NameNotResolved,
     TimedOut,
     Unreachable,
@@ -135,6 +136,10 @@ def open_connection(
         return SshConnection(via, closers)
     except BaseException as exc:
         _close_layers(closers)
+        if isinstance(exc, HostNotReady):  # no setting is to blame
+            raise
+        if isinstance(exc, HostKeyUnknown) and hop is not target:
+            exc.is_first_key = False
         if isinstance(exc, Unreachable):
             exc.has_host_answered = has_host_answered
         if isinstance(exc, Unreachable | AuthFailed | HostKeyUnknown | HostKeyChanged):

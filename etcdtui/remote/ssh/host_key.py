@@ -60,7 +60,11 @@ class HostKeyCheck:
             changed.message = f"{reason} {changed.message}".lstrip()
             raise
         except HostKeyUnknown as unknown:
+            if hop.pinned_key and not reason:
+                _check_pinned_key(hop, unknown)
+                return
             error = unknown
+            error.is_first_key = not reason
             if reason:
                 # A trusted key is added to the first file.
                 blocked_files = {source.name for source in known.unread if not source.can_append}
@@ -99,6 +103,15 @@ class HostKeyCheck:
             return known
         output = sanitize(result.stderr.decode(errors="replace").strip().rpartition("\n")[2], 200)
         return known.merge(_make_command_failure(output.rstrip(".") or f"exit code {result.returncode}"))
+
+
+def _check_pinned_key(hop: SshTarget, presented: HostKeyUnknown) -> None:
+    if presented.fingerprint != hop.pinned_key:
+        raise HostKeyChanged(
+            f"{hop.name} presented a different SSH host key than earlier in this run: "
+            f"{presented.fingerprint} instead of {hop.pinned_key}.",
+            "Compare the fingerprint on its console before you trust it.",
+        ) from None
 
 
 def _make_command_failure(reason: str) -> known_hosts.KnownHosts:

@@ -91,6 +91,7 @@ class LoginExchange(AuthHandler):
         self.username = self._user = user
         self.remaining_methods: list[str] = []
         self.is_partly_authenticated = False
+        self.banner_text = ""  # what the server has sent for the user since the last request
         self._is_service_accepted = False
         self._replies: queue.SimpleQueue[tuple[int, paramiko.Message]] = queue.SimpleQueue()
         transport.auth_handler = self
@@ -130,10 +131,13 @@ class LoginExchange(AuthHandler):
     def _queue_reply(self, kind: int, message: paramiko.Message) -> None:
         if kind == common.MSG_USERAUTH_SUCCESS:  # the transport must know before it reads on
             self._parse_userauth_success(message)  # type: ignore[attr-defined]
-        if kind != common.MSG_USERAUTH_BANNER:
+        if kind == common.MSG_USERAUTH_BANNER:
+            self.banner_text = message.get_string().decode(errors="replace")
+        else:
             self._replies.put((kind, message))
 
     def _request(self, *fields: str | bytes | bool) -> int:
+        self.banner_text = ""
         self._send(common.cMSG_USERAUTH_REQUEST, self._user, "ssh-connection", *fields)
         kind = self._receive()
         return kind if kind in _LOGIN_REPLIES else self._receive()

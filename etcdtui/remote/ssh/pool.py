@@ -9,8 +9,9 @@ import logging
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 
-from etcdtui.errors import AuthFailed, EtcdTuiError, HostKeyChanged, TimedOut, Unreachable
+from etcdtui.errors import AuthFailed, EtcdTuiError, HostKeyChanged, HostNotReady, TimedOut, Unreachable
 from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.remote.ssh.connection import (
     SLOW_LOGIN_HINT,
@@ -27,11 +28,33 @@ RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0, 15.0)
 """Seconds to wait after the first failed attempt, the second, and so on."""
 AUTH_FAILURE_DELAY = 120.0
 """Seconds to wait after a refused login, because repeated failures can get an address banned."""
+NOT_READY_DELAY = 6.0
+"""Seconds to wait for a host that is booting.
+
+From 9.8, sshd adds 5 s of penalty for such a login and 1 s for a rejected host key, and shuts the address out
+once 15 s are left to serve. At this pace they never add up.
+"""
+MAX_NOT_READY_ATTEMPTS = 50  # after five minutes, the account is more likely to be locked
 MAX_PARALLEL_LOGINS = 3  # three hosts together stay below the default MaxStartups of a jump host
 MAX_TRANSFER_CONNECTIONS = 2
 SLOW_LOGIN_SECONDS = 1.0  # a shorter login is not reported, and extends no timeout
 
 log = logging.getLogger(__name__)
+
+
+def choose_retry_delay(failure: EtcdTuiError, earlier_failure_count: int) -> float:
+    if isinstance(failure, HostNotReady) and earlier_failure_count < MAX_NOT_READY_ATTEMPTS:
+        return NOT_READY_DELAY
+    if isinstance(failure, AuthFailed | HostKeyChanged):
+        return AUTH_FAILURE_DELAY
+    return RETRY_DELAYS[min(earlier_failure_count, len(RETRY_DELAYS) - 1)]
+
+
+@dataclass(slots=True)
+class LoginPause:
+    """The wait for a host that is not ready. It holds for all pools of that host, and nobody can skip it."""
+
+    until: float = 0.0  # monotonic
 
 
 class ConnectionPool:
@@ -47,7 +70,9 @@ class ConnectionPool:
         connect: Callable[[Callable[[str], None]], SshConnection],
         max_connections: int = 3,
         connect_timeout: float = 0.0,
+        pause: LoginPause | None = None,
     ) -> None:
+        self.pause = pause or LoginPause()
         self.name, self._connect, self._max_connections = name, connect, max_connections
         self._changed = threading.Condition()
         self._connections: list[SshConnection] = []
@@ -77,9 +102,10 @@ class ConnectionPool:
         )
 
     def reset_backoff(self) -> None:
-        """Forget earlier failures, so that the next call tries at once."""
+        """Forget earlier failures, so that the next call tries at once, unless the host is not ready."""
         with self._changed:
-            self._clear_failures()
+            if time.monotonic() >= self.pause.until:
+                self._clear_failures()
 
     def acquire(self, deadline: float, *, exclusive: bool = False) -> SshConnection:
         """Return a connection that has capacity for one more channel. Give it back with ``release``.
@@ -95,6 +121,7 @@ class ConnectionPool:
                     raise Unreachable(f"Nothing was run on {self.name}: {CLOSED_REASON}.")
                 self._close_unusable_connections()
                 now = time.monotonic()
+                self._retry_at = max(self._retry_at, self.pause.until)
                 connection_limit = self._max_connections * SshConnection.capacity // self._session_limit
                 # Transfers come on top, so that none has to share a connection with the polls.
                 transfer_count = exclusive + sum(other.capacity == 1 for other in self._connections)
@@ -210,11 +237,10 @@ class ConnectionPool:
                 connection = None  # the pool owns it now
             elif failure is not None:
                 self._last_failure = failure
-                delay = RETRY_DELAYS[min(self._failure_count, len(RETRY_DELAYS) - 1)]
-                if isinstance(failure, AuthFailed | HostKeyChanged):
-                    delay = AUTH_FAILURE_DELAY
+                self._retry_at = time.monotonic() + choose_retry_delay(failure, self._failure_count)
                 self._failure_count += 1
-                self._retry_at = time.monotonic() + delay
+                if isinstance(failure, HostNotReady):
+                    self.pause.until = time.monotonic() + NOT_READY_DELAY
             self._changed.notify_all()
         if connection is not None:  # the pool was closed while connecting
             connection.close()

@@ -8,7 +8,7 @@ import paramiko
 from paramiko.agent import AgentKey
 
 from etcdtui.advice_text import Advice, ShellCommand
-from etcdtui.errors import AuthFailed, TimedOut
+from etcdtui.errors import AuthFailed, HostNotReady, TimedOut
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.keys import KeyRing, build_key_ring, open_agent
 from etcdtui.remote.ssh.keywords import list_method_keywords
@@ -65,7 +65,12 @@ def _try_keys(
                     continue
                 finally:
                     on_phase(server_phase)
-                login.send_signature(key, algorithm, signature)
+                try:
+                    login.send_signature(key, algorithm, signature)
+                except TimeoutError:
+                    raise
+                except (paramiko.SSHException, EOFError, OSError) as exc:
+                    raise _make_not_ready_error(target, login.banner_text) from exc
         if not login.authenticated:
             login.try_without_key()  # the server may not require one, and otherwise names its methods
     except TimeoutError as exc:
@@ -85,6 +90,16 @@ def _try_keys(
             "must be added again without it.",
         ) from error
     raise _make_auth_error(login, target, ring, tried_keys, cause) from cause
+
+
+def _make_not_ready_error(target: SshTarget, banner: str) -> HostNotReady:
+    """sshd closes the connection if PAM denies the account, as pam_nologin does until the host has booted."""
+    text = sanitize(" ".join(banner.split()), 200)
+    quote = f" It says: “{text}”" if text else ""
+    return HostNotReady(
+        f"{target.name} accepts the key, but does not let {target.user} log in yet.{quote}",
+        "It is probably booting. If this lasts, check the boot and that account on its console.",
+    )
 
 
 def _make_auth_error(

@@ -21,7 +21,7 @@ from etcdtui.remote.ssh.command_channel import SessionRefused, SshCommand, SshSt
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.connection import ConnectTimeouts, SshConnection, open_connection
 from etcdtui.remote.ssh.login_shell import format_command
-from etcdtui.remote.ssh.pool import ConnectionPool
+from etcdtui.remote.ssh.pool import ConnectionPool, LoginPause
 
 MAX_START_ATTEMPTS = 8
 SESSION_RELEASE_SECONDS = 0.05  # sshd still counts a session for a moment after it was closed
@@ -43,11 +43,13 @@ class SshRunner:
         timeouts: ConnectTimeouts | None = None,
         max_connections: int = 3,
         compresses_polls: bool = False,
+        pause: LoginPause | None = None,
     ) -> None:
         self.target = target
         self._timeouts = timeouts or ConnectTimeouts()
         connect_timeout = sum(hop.connect_timeout for hop in (*target.jumps, target))
-        self._pool = ConnectionPool(target.name, self._connect, max_connections, connect_timeout)
+        self._pool = ConnectionPool(target.name, self._connect, max_connections, connect_timeout, pause)
+        self._pinned: dict[str, SshRunner] = {}  # by fingerprint
         self._has_gnu_timeout: bool | None = None
         self._compresses_polls = compresses_polls and target.compression is None
         self._poll_connection: SshConnection | None = None
@@ -72,7 +74,13 @@ class SshRunner:
 
     def reconnect(self) -> None:
         """Forget earlier failures, so that the next call tries at once."""
-        self._pool.reset_backoff()
+        for runner in (self, *self._pinned.values()):
+            runner._pool.reset_backoff()
+
+    def pin_host_key(self, fingerprint: str) -> SshRunner:
+        target = replace(self.target, pinned_key=fingerprint)
+        runner = SshRunner(target, timeouts=self._timeouts, pause=self._pool.pause)
+        return self._pinned.setdefault(fingerprint, runner)
 
     def run(
         self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = MAX_OUTPUT_BYTES
@@ -105,7 +113,8 @@ class SshRunner:
         return SshStream(ssh_command, lambda: self._pool.release(connection))
 
     def close(self) -> None:
-        self._pool.close()
+        for runner in (self, *self._pinned.values()):
+            runner._pool.close()
 
     def _start_command(
         self, build_command: Callable[[], str], deadline: float, window: int, *, exclusive: bool = False

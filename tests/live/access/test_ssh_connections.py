@@ -451,7 +451,7 @@ def test_frozen_connection_times_out_and_is_replaced(server):
     server.signal(signal.SIGSTOP, *frozen)
     with pytest.raises(TimedOut, match="master1 does not answer: no echo within"):
         echo.ping(0.5)
-    with pytest.raises(TimedOut, match="accepts connections but does not answer: no session"):
+    with pytest.raises(TimedOut, match="master1 does not answer: no session"):
         runner.run(("true",), timeout=0.5)
     # The listener still works: the next call makes a new connection.
     assert runner.run(("true",), timeout=WAIT_TIMEOUT).ok

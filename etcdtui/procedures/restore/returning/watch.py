@@ -20,7 +20,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import StepContext, WatchReporter
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.off_hosts import get_ssh_runner
+from etcdtui.procedures.restore.returning.first_key import get_watch_runner, pin_first_key
 from etcdtui.procedures.restore.returning.host_data import (
     HostData,
     MemberDirectory,
@@ -87,11 +87,13 @@ class HostWatch:
         if not context.get_step_history(name_first_confirmation(decision)).is_settled:
             return POLL_INTERVAL
         known = read_records(decision, context.get_watched()).get(node)
-        runner = get_ssh_runner(context, node.host)
+        runner = get_watch_runner(context, node)
         was_just_idle = context.now() - self.idle_at <= MAX_UNSEEN_SECONDS
         try:
             data = read_host_data(context, runner, decision, node)
         except EtcdTuiError as error:
+            if pin_first_key(context, report, node, error):
+                return 0.0
             if isinstance(error, Unreachable) and not error.has_host_answered:
                 if known and known.has_old_data and not was_just_idle:
                     known = replace(known, has_run=True)
@@ -99,7 +101,7 @@ class HostWatch:
                 runner.reconnect()  # its back-off would use up the time until etcd starts
                 return POLL_INTERVAL
             self._note_failed_login(context, report, known, error)
-            return POLL_INTERVAL  # sshd may just be starting, and SSH's own back-off spaces the logins
+            return POLL_INTERVAL  # the host may be booting, and SSH's own back-off spaces the logins
         record = self._act(context, report, runner, known or ReturnedHost(), data)
         self._record(report, record)
         return SLOW_POLL_INTERVAL if record.is_harmless else POLL_INTERVAL

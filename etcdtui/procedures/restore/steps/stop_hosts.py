@@ -23,6 +23,7 @@ from etcdtui.procedures.restore.decision import (
     ControlPlaneNode,
     RestoreTargets,
 )
+from etcdtui.procedures.restore.returning.first_key import FIRST_KEYS_ACCEPTED
 from etcdtui.procedures.restore.script_progress import (
     SLOW_STOP_ADVICE,
 )
@@ -57,6 +58,7 @@ _RETURN_FACT = (
     "If one is on",
     "until the script, the run stops; after that, it moves the host's old data aside without asking",
 )
+_FIRST_KEY_FACT = ("Unknown key", "for that, this run accepts a host's first SSH key, and sends it no secret")
 
 
 def make_confirm_off_steps(decision: RestoreTargets) -> tuple[Step, ...]:
@@ -78,7 +80,14 @@ def make_confirm_off_step(*hosts: str) -> Step:
         title=f"Confirm that {subject} off",
         explanation=f"{subject} unreachable. If etcd still ran there, it would form a second cluster.",
         host=hosts[0],
-        gate=Gate(GateKind.PHRASE, f"{subject} off", prompt, facts=(_RETURN_FACT,), action="Confirm"),
+        gate=Gate(
+            GateKind.PHRASE,
+            f"{subject} off",
+            prompt,
+            facts=(_RETURN_FACT, _FIRST_KEY_FACT),
+            action="Confirm",
+            accepts={FIRST_KEYS_ACCEPTED: True},
+        ),
         skippable=False,
     )
 
