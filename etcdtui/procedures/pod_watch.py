@@ -97,7 +97,9 @@ class PodWatch:
         view = context.view()
         reports = self._update_reports(context, view, context.runtime.monotonic() - self._started_at)
         commands = {node: report.log_command for node, report in reports.items() if report.log_command}
+        copies = [problem for problem in assess_cluster(view).problems if problem.holds_up_rollout(view)]
         reason = Advice(
+            *(Advice(f"{problem.summary}.", problem.step.message) for problem in copies),
             *(report.message for report in reports.values() if report.is_failure),
             result.reason,
             *(report.message for report in reports.values() if not report.is_failure),
@@ -109,7 +111,7 @@ class PodWatch:
             *(Advice(f"Read the log of {node}'s pod:", command) for node, command in commands.items()),
         )
         failed = [f"{self.watched.pod} on {node}" for node in commands]
-        obstacles = [*result.facts.get(OBSTACLES_FACT, ()), *failed]
+        obstacles = [*result.facts.get(OBSTACLES_FACT, ()), *failed, *(copy.summary for copy in copies)]
         facts = {**result.facts, OBSTACLES_FACT: obstacles} if obstacles else result.facts
         return replace(result, reason=reason, facts=facts)
 

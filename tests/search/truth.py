@@ -192,6 +192,7 @@ def list_host_faults(cluster, host):
         Cause.KUBELET_STOPPED: host.kubelet != "active",
         Cause.PROCESS_EXITED: host.kubelet != "active" and not host.is_etcd_running,
         Cause.MANIFEST_MISSING: MANIFESTS["etcd"] not in host.files,
+        Cause.MANIFEST_COPY: any(set(host.files.list_manifests(pod)) - {MANIFESTS[pod]} for pod in MANIFESTS),
         Cause.CRASH_LOOP: host.restart_exit_code is not None,
         Cause.STRAY_PROCESS: host.has_stray_etcd,
         **({API_SERVER_FAULTS[host.api_fault]: True} if host.api_fault else {}),

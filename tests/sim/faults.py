@@ -181,6 +181,13 @@ def inject(cluster, fault, *names, settle_seconds=SETTLE_SECONDS):
     cluster.advance(settle_seconds)
 
 
+def copy_manifest(cluster, name, pod="etcd"):
+    """Somebody saves a copy beside the manifest. Return its path."""
+    path = f"{MANIFESTS[pod]}.bak"
+    cluster.hosts[name].files[path] = cluster.hosts[name].files[MANIFESTS[pod]]
+    return path
+
+
 def keep_restarting(cluster, name, exit_code, run_seconds=None):
     """The host's sound etcd is stopped again and again. Return once it votes after its third restart."""
     host = cluster.hosts[name]

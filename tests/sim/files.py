@@ -80,6 +80,16 @@ class HostFiles(dict):
         )
         return sorted({name.partition("/")[0] for name in below})
 
+    def list_manifests(self, pod):
+        """Return the files that define the pod, in the kubelet's order. Here, a copy's name says which."""
+        prefix = f"{LAYOUT.manifests}/{pod}"
+        return sorted([path for path in self if path.startswith(prefix)])
+
+    def find_manifest(self, pod):
+        """The kubelet reads every file whose name has no leading dot, and keeps the last for each pod."""
+        paths = self.list_manifests(pod)
+        return self[paths[-1]] if paths else None
+
     def make_directory(self, path):
         self.setdefault(path, DIRECTORY)
 

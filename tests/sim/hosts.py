@@ -228,8 +228,8 @@ class Host:
 
     def read_manifest_times(self):
         known, now = self._manifest_times, self._scheduler.now()
-        for name, path in MANIFESTS.items():
-            if (manifest := self.files.get(path)) is None:
+        for name in MANIFESTS:
+            if (manifest := self.files.find_manifest(name)) is None:
                 known.pop(name, None)
             elif name not in known or known[name][0] is not manifest:
                 known[name] = (manifest, now)
@@ -266,8 +266,8 @@ class Host:
         if does_api_hang:
             self._api_hangs_until = now + BALANCER_CHECK_SECONDS
         does_api_hang = not is_api_up and now < self._api_hangs_until
-        for name, path in MANIFESTS.items():
-            pod, manifest = self.pods.get(name), self.files.get(path)
+        for name in MANIFESTS:
+            pod, (manifest, _) = self.pods.get(name), self._manifest_times.get(name, (None, None))
             if pod is None:
                 is_waiting = name == "etcd" and now < self.kubelet_waits_until
                 if not self.has_reached_api:
@@ -290,7 +290,7 @@ class Host:
             elif pod.stops_at is not None:
                 if now >= pod.stops_at:
                     self._remove_pod(name)
-            elif not self._is_wanted(name) and can_start_pods and self.has_reached_api:
+            elif pod.manifest != manifest and can_start_pods and self.has_reached_api:
                 self.stop_pod(name)
         if can_start_pods and self._is_wanted("etcd") and self.pods["etcd"].stops_at is None:
             if self.restart_exit_code is not None:
@@ -298,7 +298,7 @@ class Host:
             self._restart_etcd_after_backoff(now)
 
     def _is_wanted(self, name):
-        pod, manifest = self.pods.get(name), self.files.get(MANIFESTS[name])
+        pod, manifest = self.pods.get(name), self.files.find_manifest(name)
         return pod is not None and (pod.manifest is manifest or pod.manifest == manifest)
 
     def stop_pod(self, name):
@@ -308,8 +308,8 @@ class Host:
         pod.stops_at = pod.stops_at or now + STOP_SECONDS[name]
 
     def start_pod(self, name, now):
-        self._pod_workers[name] = self.files[MANIFESTS[name]]
-        self.pods[name] = Pod(self.files[MANIFESTS[name]], now)
+        self._pod_workers[name] = manifest = self.files.find_manifest(name)
+        self.pods[name] = Pod(manifest, now)
         if name == "etcd":
             self._start_etcd(now, attempt=0)
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from etcdtui.lab.object_store import MACHINES
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.invariants.observations import PortState
-from etcdtui.model.cluster.platform import Certificate, HostFacts
+from etcdtui.model.cluster.platform import Certificate, HostFacts, ManifestCopy
 from etcdtui.model.cluster.probes.host_evidence import DataMounts, PullFailure
 from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
@@ -138,7 +138,13 @@ def read_host_facts(cluster, host, *, has_host_access):
         facts,
         backup_disk=host.disk,
         job_directory_fault="" if host.disk.free else describe_job_directory_fault(f"full {LAYOUT.jobs}"),
-        manifests=tuple(posixpath.basename(path) for path in MANIFESTS.values() if path in host.files),
+        manifests=tuple(host.files.list_directory(LAYOUT.manifests)),
+        manifest_copies=tuple(
+            ManifestCopy(pod, path)
+            for pod, usual_path in MANIFESTS.items()
+            for path in host.files.list_manifests(pod)
+            if path != usual_path
+        ),
         pods_without_resources=tuple(_list_pods_without_resources(host.files)),
         backup_directory=LAYOUT.backups,
         searched_directories=BACKUP_DIRECTORIES,

@@ -316,7 +316,7 @@ class Kubelet:
     def _read_manifests(self) -> None:
         """Parse the manifests if any has changed."""
         signatures: dict[Path, tuple[int, int, int]] = {}
-        for path in sorted(self.node.local_path(paths.MANIFESTS_DIR).glob("*.yaml")):
+        for path in sorted(self.node.local_path(paths.MANIFESTS_DIR).glob("[!.]*")):
             with contextlib.suppress(OSError):
                 info = path.stat()
                 signatures[path] = (info.st_ino, info.st_mtime_ns, info.st_size)

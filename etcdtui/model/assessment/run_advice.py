@@ -105,7 +105,10 @@ class RunAdvice:
             return (*steps, self.step)
         first = [step for step in steps if step.problem == FindingCode.OLD_CLUSTER_RUNS]
         first += [
-            problem.step for problem in problems if problem.keeps_learner_down and not problem.must_wait
+            problem.step
+            for problem in problems
+            if (problem.keeps_learner_down and not problem.must_wait)
+            or problem.holds_up_rollout(self.run.view)
         ]
         if self._is_guard_needed:
             first.append(self._guard_step)

@@ -112,6 +112,14 @@ class TimeSource:
         return self.alternative_source == "PTP" or (self.disabled and not self.server)
 
 
+@dataclass(frozen=True, slots=True, order=True)
+class ManifestCopy:
+    """A file in the kubelet's directory that defines a control plane pod under another name than usual."""
+
+    pod: str
+    path: str
+
+
 @dataclass(frozen=True, slots=True)
 class HostFacts:
     """Facts from one reading of a host."""
@@ -155,6 +163,7 @@ class HostFacts:
     # The members that a restore with hosts off has superseded, as noted in this host's data
     former_members: tuple[int, ...] | Unknown = ()
     booted_at: float | None = field(default=None, compare=False)  # by the local clock
+    manifest_copies: tuple[ManifestCopy, ...] | Unknown = ()
 
     def clock_agrees_with(self, offset: float, error: float, limit: float = MAX_CLOCK_SKEW_SECONDS) -> bool:
         """Return whether the host's clock offset matches ``offset``, the offset of another clock.

@@ -286,6 +286,18 @@ class Cause(PublicCode):
         disruption=Disruption.MEMBER_RESET,
         reversible_topics=(ReversibleCause.CONFIGURATION,),
     )
+    MANIFEST_COPY = CauseInfo(
+        "manifest-copy",
+        "the kubelet also reads a copy of a static pod's manifest",
+        RecommendedAction.REPAIR,
+        "Move the copy out of /etc/kubernetes/manifests",
+        can_return=CanReturn.WITH_ITS_DATA,
+        on_restart=OnRestart.NO_WORSE,
+        on_restore=OnRestore.NO_OBSTACLE,  # ``require_no_manifest_copy`` also covers a host without a member
+        finding_code="manifest-copy",
+        reversible_topics=(ReversibleCause.CONFIGURATION,),
+        traits=Trait.COMES_FIRST | Trait.EARLY_WARNING | Trait.STOPS_MEMBER,
+    )
     PROCESS_EXITED = CauseInfo(
         "process-ended",
         "its etcd has stopped, and was not started again",

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform import NodeFacts
@@ -26,7 +28,7 @@ from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions
 from etcdtui.model.membership.members import parse_url_host
 from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen
-from etcdtui.text import join_with_and
+from etcdtui.text import join_with_and, sanitize
 
 NETWORK_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE})
 CONNECTION_FAULTS = NETWORK_FAULTS | {Fault.REFUSED, Fault.DROPPED}
@@ -197,6 +199,30 @@ class Evidence:
     def fatal_signature(self) -> LogSignature | None:
         """The log message that explains why etcd exited."""
         return next((entry for entry in self.signatures if entry.weight >= FATAL_LOG_WEIGHT), None)
+
+    def format_command(self, template: str) -> str:
+        """Insert the member's values into a command template. Return "" if a required value is unknown."""
+        host = self.host
+        facts = host.facts.value if host else None
+        node_name = self.row.member.name or (host.node if host else "")
+        own_host = self.probe.own_host
+        expiring_secrets = find_expiring_certificates(facts, node_name, self.view.now) if facts else {}
+        data_directory = facts.data_directory if facts else ""
+        if not data_directory and own_host and own_host.data:
+            data_directory = own_host.data.path
+        mounts = self.host_evidence.mounts
+        values = {
+            "name": node_name,
+            "mount": mounts.missing_path if mounts else "",
+            "id": self.row.member.listed_id or "",
+            "container": self.container.id[:13] if self.container else "",  # as crictl shortens it
+            "peer_url": self.expected_peer_url,
+            "disk": data_directory,
+            "secret": next(iter(expiring_secrets), ""),  # the one that expires first
+        }
+        if any(f"{{{name}}}" in template and not value for name, value in values.items()):
+            return ""
+        return template.format(**{name: shlex.quote(sanitize(value, 300)) for name, value in values.items()})
 
     def find_signature(self, *names: str) -> LogSignature | None:
         return next((signature for signature in self.signatures if signature.name in names), None)

@@ -1,4 +1,4 @@
-"""Judges a host's disk, clock and certificates. These problems can exist beside any other.
+"""Judges a host's disk, clock, certificates and manifests. These problems can exist beside any other.
 
 A host needs no time server if it uses PTP or chrony's local directive.
 """
@@ -15,6 +15,7 @@ from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL
 from etcdtui.model.cluster.storage.disk_forecast import DiskForecast, forecast_disk_space
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
+from etcdtui.model.diagnosis.manifest_copies import diagnose_manifest_copy
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.text import format_duration, format_size, join_with_and, sanitize
 
@@ -41,7 +42,8 @@ def diagnose_host_conditions(
         name, forecast_disk_space(view, host, inspection.disk if inspection else None), inspection
     )
     certificate_problem = _diagnose_certificates(view, name, facts) if facts else None
-    return [problem for problem in (disk_problem, clock_problem, certificate_problem) if problem]
+    problems = (disk_problem, clock_problem, certificate_problem, diagnose_manifest_copy(name, facts))
+    return [problem for problem in problems if problem]
 
 
 def describe_disk_contents(inspection: HostInspection | None) -> tuple[EvidenceRow, ...]:

@@ -102,7 +102,7 @@ def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
                 summary,
                 make_rows("Mount", finding),
                 step=step,
-                command="findmnt -R {disk}",
+                command=evidence.format_command("findmnt -R {disk}"),
                 may_need_replacement=True,
             )
         # With data below the mount point, the disk may have been retired on purpose.
@@ -118,7 +118,7 @@ def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
             make_rows("Mount", finding),
             Confidence.LIKELY if evidence.is_container_running else Confidence.CERTAIN,
             "Check its disk for errors, then mount it read-write",
-            "findmnt -T {disk}; sudo journalctl -k -p err",
+            evidence.format_command("findmnt -T {disk}; sudo journalctl -k -p err"),
         )
     return None
 

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, attach_command, lower_first
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
@@ -38,7 +36,6 @@ from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
 from etcdtui.model.diagnosis.slowness.next_leader import find_faster_leader
-from etcdtui.text import sanitize
 
 
 @cache_per_view
@@ -164,8 +161,7 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
     """Combine the diagnosis with the default remedy for its cause, and add the checks of all layers."""
     remedy = diagnosis.cause.info
     advice = diagnosis.advice or remedy.advice
-    command_template = remedy.command if diagnosis.command is None else diagnosis.command
-    command = _fill_in_command(evidence, command_template)
+    command = evidence.format_command(remedy.command) if diagnosis.command is None else diagnosis.command
     step = diagnosis.step or format_default_step(diagnosis.cause, evidence.view.hints)
     if advice is RecommendedAction.REPLACE and evidence.health.level is HealthLevel.NO_QUORUM:
         restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
@@ -206,28 +202,3 @@ def _describe_conditional_replacement(evidence: Evidence, diagnosis: Diagnosis) 
     if not evidence.view.is_name_owner(evidence.row.member):
         return ""  # its host now belongs to another member
     return diagnosis.cause.info.when_to_replace
-
-
-def _fill_in_command(evidence: Evidence, template: str) -> str:
-    """Insert the member's values into a command template. Return "" if a required value is unknown."""
-    host = evidence.host
-    facts = host.facts.value if host else None
-    node_name = evidence.row.member.name or (host.node if host else "")
-    own_host = evidence.probe.own_host
-    expiring_secrets = find_expiring_certificates(facts, node_name, evidence.view.now) if facts else {}
-    data_directory = facts.data_directory if facts else ""
-    if not data_directory and own_host and own_host.data:
-        data_directory = own_host.data.path
-    mounts = evidence.host_evidence.mounts
-    values = {
-        "name": node_name,
-        "mount": mounts.missing_path if mounts else "",
-        "id": evidence.row.member.listed_id or "",
-        "container": evidence.container.id[:13] if evidence.container else "",  # as crictl shortens it
-        "peer_url": evidence.expected_peer_url,
-        "disk": data_directory,
-        "secret": next(iter(expiring_secrets), ""),  # the one that expires first
-    }
-    if any(f"{{{name}}}" in template and not value for name, value in values.items()):
-        return ""
-    return template.format(**{name: shlex.quote(sanitize(value, 300)) for name, value in values.items()})

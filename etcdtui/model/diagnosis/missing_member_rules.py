@@ -39,6 +39,7 @@ from etcdtui.model.diagnosis.exchange_rules import (
     is_stray_node,
     needs_machine,
 )
+from etcdtui.model.diagnosis.manifest_copies import diagnose_manifest_copy
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.unread_rules import (
     diagnose_unread,
@@ -108,6 +109,9 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         return diagnosis
     if node.is_usable and (diagnosis := _diagnose_full_disk(view, node, name)):
         return diagnosis
+    facts = get_seen(view.observe_host(node.host), None) if node.host else None
+    if copy := diagnose_manifest_copy("its host", facts):
+        return copy
     if node.api_node is None or not node.api_node.ready or not node.is_usable:
         return _diagnose_absent_node(view, node, name)
     if needs_machine(view, node):

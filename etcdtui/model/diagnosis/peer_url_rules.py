@@ -73,9 +73,8 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     platform = evidence.view.platform
     lacks_pod = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
     if node and lacks_pod and (obstacle := diagnose_missing_pod(evidence.view, node)):
-        template = (obstacle.command or "").replace("{", "{{").replace("}", "}}")
         summary = f"the new member on {node.name} has no pod"
-        return Diagnosis(obstacle.cause, summary, reasons, command=template)
+        return Diagnosis(obstacle.cause, summary, reasons, command=obstacle.command or "")
     if node and node == find_member_blocking_joins(evidence.view):
         summary = f"the new member on {node.name} has no manifest, and keeps other nodes from joining"
         step = advise_returning_manifest(node)

@@ -219,7 +219,8 @@ def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagno
         reasons.append(EvidenceRow("Not checked", join_with_and(unchecked)))
     subject = join_with_and(open_causes) if len(open_causes) <= 2 else "host"
     step = f"Check its {subject} first. Its data may be intact"
-    command = "; ".join(_COMMAND_BY_CHECK[cause] for cause in open_causes if cause in _COMMAND_BY_CHECK)
+    templates = (_COMMAND_BY_CHECK[cause] for cause in open_causes if cause in _COMMAND_BY_CHECK)
+    command = evidence.format_command("; ".join(templates))
     if evidence.view.host_gap is not None and not found:
         diagnose = evidence.view.hints.format_cli_command("diagnose")
         step, command = Advice("Check its host first, on the live cluster:", diagnose), ""

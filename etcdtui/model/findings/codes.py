@@ -577,6 +577,12 @@ class FindingCode(PublicCode):
         5,
         StepOrder.RUNNING_PROCEDURE,
     )
+    MANIFEST_COPY = (
+        "manifest-copy",
+        "a host's kubelet also reads a copy of a static pod's manifest",
+        "Move the copy out of /etc/kubernetes/manifests.",
+        4,
+    )
     LEFTOVER_DATA = (
         "leftover-data",
         "old data in etcd's directory would break a restore",

@@ -209,6 +209,8 @@ def _choose_topic(cause: Cause) -> str:
     """Return the start of the finding's key, which stays the same when the condition gets worse."""
     if has_trait(cause, Trait.CERTIFICATE):
         return "certificate"
+    if cause is Cause.MANIFEST_COPY:
+        return cause.value
     return "clock" if has_trait(cause, Trait.CLOCK) else "disk"
 
 
@@ -230,6 +232,8 @@ def _report_host_conditions(
         instruction = punctuate(condition.step or format_default_step(condition.cause, view.hints))
         # Without a member, nothing else in the list of next steps says which host is meant.
         step = replace(make_manual_step(instruction if row else Advice(f"{name}:", instruction)), node=name)
+        if code is FindingCode.MANIFEST_COPY:
+            step = replace(step, command=condition.command or "", host=host.name, problem=condition.cause)
         finding = Finding(
             code,
             f"{topic}-{host.name}",

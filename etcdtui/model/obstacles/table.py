@@ -15,6 +15,7 @@ from etcdtui.model.obstacles.activity_rules import require_no_running_job, requi
 from etcdtui.model.obstacles.api_server_rules import require_other_api_server
 from etcdtui.model.obstacles.backup_rules import require_recent_backup
 from etcdtui.model.obstacles.consensus_rules import require_agreed_leader, require_invariants
+from etcdtui.model.obstacles.manifest_rules import require_no_manifest_copy
 from etcdtui.model.obstacles.member_rules import (
     accept_failing_peers,
     accept_failing_target,
@@ -135,6 +136,7 @@ _REMOVAL = (
     *_REMOVAL_FROM_LIST,
     require_failed_target,
     require_own_host_reachable_or_down,
+    require_no_manifest_copy,
     require_diagnosis,
     warn_of_needed_unstarted_member,
     warn_of_smaller_repair,
@@ -248,7 +250,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     # Removing a member that has failed costs no vote, and can only lower the number that is needed.
     Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
     Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, warn_of_unrestartable_peers, *_ROLLOUT_RISKS),
-    Action.ADD_NODE: _ADDITION_BY_OPERATOR,
+    Action.ADD_NODE: (*_ADDITION_BY_OPERATOR, require_no_manifest_copy),
     Action.EXCHANGE: (
         *_EXCHANGE,
         require_no_other_exchange,
@@ -275,8 +277,13 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_voting_members,
         require_etcd_to_accept_member,
     ),
-    Action.RESTORE: (require_controllable_pods, require_startable_etcd, accept_doubtful_start),
-    Action.REJOIN: (require_controllable_pods, accept_failing_join),
+    Action.RESTORE: (
+        require_no_manifest_copy,
+        require_controllable_pods,
+        require_startable_etcd,
+        accept_doubtful_start,
+    ),
+    Action.REJOIN: (require_no_manifest_copy, require_controllable_pods, accept_failing_join),
 }
 
 _PROBED_RULES_BY_KIND: Mapping[ObstacleKind, Collection[Rule]] = {

@@ -8,6 +8,7 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, OnRestart
 from etcdtui.model.diagnosis.report import DiagnosisReport
 
@@ -45,6 +46,11 @@ class NodeProblem:
             and self.cause is not None
             and self.cause.info.on_restart is OnRestart.ALREADY_AT_RISK
         )
+
+    def holds_up_rollout(self, view: ClusterView) -> bool:
+        """Return whether the operator is waiting for a pod that a copy of its manifest holds back."""
+        is_awaited = view.platform.seen_etcd_operator.installing_node == self.node.name
+        return self.cause is Cause.MANIFEST_COPY and is_awaited and not self.must_wait
 
     @property
     def keeps_learner_down(self) -> bool:

@@ -129,6 +129,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(ContainerInfo, "has_never_served", False),
         Added(HostInspection, "crash_before_boot", None),
         Added(MemberProbeResult, "earlier_probation", 0.0),
+        Added(HostFacts, "manifest_copies"),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

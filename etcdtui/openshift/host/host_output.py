@@ -12,7 +12,7 @@ from types import MappingProxyType
 from etcdtui.errors import CommandFailed, EtcdTuiError, SudoRefused, UnexpectedOutput
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.backups.host_files import ListedFile
-from etcdtui.model.cluster.platform import Certificate, DiskSpace, HostFacts, TimeSource
+from etcdtui.model.cluster.platform import Certificate, DiskSpace, HostFacts, ManifestCopy, TimeSource
 from etcdtui.model.cluster.restore_pod import recognize_restore_pod
 from etcdtui.model.sources.failures import Fault
 from etcdtui.openshift.host import host_clock
@@ -173,6 +173,9 @@ def parse_full_probe(
         leftover_files=tuple(sections.get("leftover", ())),
         backup_disk=_parse_disk(sections, "backups"),
         manifests=tuple(sorted(sections.get("manifest", ()))),
+        manifest_copies=tuple(
+            sorted(ManifestCopy(*line.partition(" ")[::2]) for line in sections.get("manifest-copy", ()))
+        ),
         pods_without_resources=tuple(sections.get("pruned", ())),
         certificates=certificates,
         backup_directory=backups,

@@ -58,13 +58,29 @@ if [ -d "$data" ]; then
   done
 fi
 [ ! -f "$former" ] || report former "$(tail -n 40 "$former")"
+pods='etcd kube-apiserver kube-controller-manager kube-scheduler'
+set --
 for file in "$manifests"/*; do
   case $file in *"$nl"*) continue;; esac
-  [ -f "$file" ] && printf 'manifest %s\n' "${file##*/}"
+  [ -f "$file" ] || continue
+  printf 'manifest %s\n' "${file##*/}"
+  for pod in $pods; do [ "${file##*/}" != "$pod-pod.yaml" ] || continue 2; done
+  set -- "$@" "$file"
 done
+# The kubelet reads these too, whatever their names. They are JSON or YAML.
+[ $# -eq 0 ] || pods=$pods awk '
+  function has(key, value) { return $0 ~ "(^|[{, \t])\"?" key "\"?: *[\"\047]?" value "([\"\047,} \t\r]|$)" }
+  BEGIN { count = split(ENVIRON["pods"], pods, " ") }
+  !/^[ \t]*#/ {
+    for (i = 1; i <= count; i++) {
+      copy = pods[i] " " FILENAME
+      if (has("name", "(openshift-)?" pods[i])) named[copy] = 1
+      if (has("namespace", "openshift-" pods[i])) placed[copy] = 1
+    }
+  }
+  END { for (copy in named) if (copy in placed) print "manifest-copy", copy }' "$@" 2>/dev/null
 # The kubelet recreates a pruned revision's directory, but leaves it empty.
 set --
-pods='etcd kube-apiserver kube-controller-manager kube-scheduler'
 for pod in $pods; do [ -f "$manifests/$pod-pod.yaml" ] && set -- "$@" "$manifests/$pod-pod.yaml"; done
 paths=$(exec grep -o 'static-pod-resources/[a-z-]*-pod-[0-9][0-9]*' /dev/null "$@" 2>/dev/null)
 for pod in $pods; do

@@ -162,7 +162,14 @@ def _retire_host(cluster, host, step):
     return is_retired
 
 
+def _move_files(cluster, host, step):
+    """The user knows only the paths in the step's command."""
+    *_, source, target = shlex.split(step.command)
+    return host.files.move(source, target + posixpath.basename(source) if target.endswith("/") else target)
+
+
 _HOST_CURES = {
+    Cause.MANIFEST_COPY: _move_files,
     Cause.NO_MEMBER: _retire_host,
     Cause.SLOW: _end_slowness,
     Cause.SLOW_DISK: _repair_storage,

@@ -13,7 +13,8 @@ from etcdtui.lab.hosts.fleet import PowerState
 from tests.search.advice import documented, half_done, incidents
 from tests.search.starts import RELEASES
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.faults import MEMBER_FAULTS, SURROUNDING_FAULTS, keep_restarting
+from tests.sim.faults import MEMBER_FAULTS, SURROUNDING_FAULTS, copy_manifest, keep_restarting
+from tests.sim.files import MANIFESTS
 
 DEFRAGMENTATION_SECONDS = 240.0
 REFUSED_SAMPLE_SIZE = 120
@@ -179,6 +180,29 @@ def _generate_surrounding_states():
             yield f"{prefix},{fault}", State(partial(_apply_beside, surrounding, [fault]))
 
 
+def _leave_manifest_copy(pod, is_renamed, steps, cluster):
+    copy_manifest(cluster, NODE_3, pod)
+    if is_renamed:
+        del cluster.hosts[NODE_3].files[MANIFESTS[pod]]
+    documented.take_steps(steps, cluster)
+
+
+def _generate_manifest_copy_states():
+    damage = partial(_apply_faults, ["wal"], [NODE_3])
+    sequels = {
+        "healthy": [lambda cluster: None],
+        "wal": [damage],
+        "removed": [damage, documented.remove_old_member],
+        "other-wal": [partial(_apply_faults, ["wal"], [NODE_2])],
+        "others-wal": [partial(_apply_faults, ["wal"] * 2, [NODE_1, NODE_2])],
+        "two-wal": [partial(_apply_faults, ["wal"] * 2, [NODE_2, NODE_3])],
+    }
+    forms = {"copy": ("etcd", False), "renamed": ("etcd", True), "api-copy": ("kube-apiserver", False)}
+    for form, arguments in forms.items():
+        for name, steps in sequels.items():
+            yield f"manifest/{form}/{name}", State(partial(_leave_manifest_copy, *arguments, steps))
+
+
 def _generate_states_without_backup():
     yield "no-backup/healthy", State(lambda cluster: None, has_backup=False)
     for fault in FAULTS:
@@ -214,3 +238,4 @@ STATES = dict(
 )
 STATES |= dict(_generate_refused_states(STATES))
 STATES |= dict(_generate_own_exchange_states())
+STATES |= dict(_generate_manifest_copy_states())

@@ -438,6 +438,26 @@ class TestProbes:
             os.symlink(elsewhere, fake_host.layout.resolve(fake_host.layout.data))
             assert self.run_full_probe(fake_host).data_is_mount_point
 
+    def test_copies_of_manifests_are_recognized_by_their_contents(self, fake_host):
+        as_json = '{"kind":"Pod","metadata":{"name":"%s","namespace":"openshift-%s"}}'
+        files = {
+            "etcd-pod.yaml": as_json % ("etcd", "etcd"),
+            ".etcd-pod.yaml.swp": as_json % ("etcd", "etcd"),
+            "etcd-pod.yaml.bak": as_json % ("etcd", "etcd"),
+            "old one": "metadata:\n  name: etcd\n  namespace: 'openshift-etcd'\n",
+            "disabled.yaml": "# name: etcd\n# namespace: openshift-etcd\n",
+            "scheduler": as_json % ("openshift-kube-scheduler", "kube-scheduler"),
+            "monitor.yaml": as_json % ("kube-apiserver-startup-monitor", "kube-apiserver"),
+        }
+        for name, content in files.items():
+            fake_host.write(f"{fake_host.layout.manifests}/{name}", content)
+        copies = self.run_full_probe(fake_host).manifest_copies
+        assert [(copy.pod, os.path.basename(copy.path)) for copy in copies] == [
+            ("etcd", "etcd-pod.yaml.bak"),
+            ("etcd", "old one"),
+            ("kube-scheduler", "scheduler"),
+        ]
+
     def test_static_pod_is_reported_if_its_revision_directory_is_missing_or_empty(self, fake_host):
         layout = fake_host.layout
         for pod in ("etcd", "kube-apiserver", "kube-scheduler"):
