@@ -30,10 +30,7 @@ def add_rollout_outage(procedure: Procedure, view: ClusterView) -> Procedure:
 def _advise_pause(procedure: Procedure, view: ClusterView) -> Procedure:
     if (pool := find_unpaused_pool(view)) is None:
         return procedure
-    advice = (
-        f"An etcd rollout and the update of the {sanitize(pool.name, 60)} pool can take two members down "
-        "at once. Pause the update first."
-    )
+    advice = f"To avoid the outage, pause the update of the {sanitize(pool.name, 60)} pool, and plan again."
     return replace(
         procedure,
         warning=f"{procedure.warning} {advice}".lstrip(),

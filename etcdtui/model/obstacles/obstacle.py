@@ -27,6 +27,7 @@ class Action(Enum):
     CLEAR_NOSPACE = auto()
     REPAIR = auto()  # without stopping any etcd
     FREE_DISK = auto()
+    APPROVE_REQUESTS = auto()  # for the certificates of nodes
     RESTART_HUNG = auto()
     RENEW_INVALID_CERTIFICATE = auto()
     RENEW_EXPIRING_CERTIFICATE = auto()
@@ -74,6 +75,10 @@ class Acceptance:
     phrase: str
     node: str = ""
     causes: tuple[str, ...] = ()
+
+
+OUTAGE_PHRASE = "accept outage"
+OUTAGE_ACCEPTANCE = Acceptance("Accept the outage", OUTAGE_PHRASE)
 
 
 @dataclass(frozen=True, slots=True)

@@ -115,6 +115,7 @@ from etcdtui.model.obstacles.successor_rules import (
     require_no_other_exchange,
     require_ready_target,
 )
+from etcdtui.model.obstacles.update_race import accept_update_beside_rollout
 
 WHOLE_CLUSTER = ClusterNode("")  # for an action on every member
 
@@ -169,7 +170,10 @@ _RENEWAL = (
     require_restartable_peers,
     require_no_learner,
     accept_restarts(_UPDATE_OR_DELETION),
+    accept_update_beside_rollout,
 )
+# The operators go on with whatever the node's fault has held back.
+_REPAIR = (warn_of_nospace_for_debug_pods, accept_update_beside_rollout)
 
 RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.TAKE_DOWN: (
@@ -233,11 +237,12 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         accept_failing_peers,
         warn_of_restarts(_ANY_RESTART),  # they cannot store their progress until the alarm is cleared
     ),
-    Action.REPAIR: (warn_of_nospace_for_debug_pods, accept_restarts(_UPDATE_OR_DELETION, is_target)),
-    Action.FREE_DISK: (warn_of_nospace_for_debug_pods,),
+    Action.REPAIR: (*_REPAIR, accept_restarts(_UPDATE_OR_DELETION, is_target)),
+    Action.FREE_DISK: _REPAIR,
+    Action.APPROVE_REQUESTS: (accept_update_beside_rollout,),
     Action.RESTART_HUNG: (
         require_quorum_without_hung_target,
-        warn_of_nospace_for_debug_pods,
+        *_REPAIR,
         accept_restarts(_UPDATE_OR_DELETION, is_target),
     ),
     Action.RENEW_INVALID_CERTIFICATE: (*_RENEWAL, accept_failing_peers),

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
-from etcdtui.model.cluster.operators.pool_updates import find_unpaused_pool, list_updating_voters
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE  # noqa: F401
+from etcdtui.model.obstacles.update_race import can_update_meet_rollout
 from etcdtui.model.sources.unknown import Unknown
 
 OUTAGE_LABEL = "Outage"
-OUTAGE_PHRASE = "accept outage"  # typed for an outage that a plan cannot avoid
 # For the restart of a voter that quorum needs. Its kubelet waits for the hanging API before it starts etcd.
 RESTART_OUTAGE_SECONDS = 210.0
 REBOOT_OUTAGE_SECONDS = 600.0  # for the update of such a voter's node
@@ -66,17 +66,8 @@ def estimate_rollout_outage(view: ClusterView, *, may_regain_quorum: bool) -> Ou
 
 
 def estimate_race_outage(view: ClusterView) -> Outage | Unknown | None:
-    """Return the outage if an update reboots one voter while an open rollout restarts another.
-
-    A node that is down holds both back, so they go on together once it works again. Neither operator waits
-    for the other, and a node that has been drained reboots whatever happens to the members.
-    """
-    facts, quorum = view.platform, assess_cluster(view).health.quorum
-    if quorum.voters - quorum.needed >= 2:
-        return None
-    has_update = bool(list_updating_voters(view) or find_unpaused_pool(view))
-    if not facts.seen_etcd_operator.nodes_behind:
-        return facts.etcd_operator if has_update and isinstance(facts.etcd_operator, Unknown) else None
-    if has_update:
-        return Outage(RESTART_OUTAGE_SECONDS, "if the update reboots a node during the open rollout")
-    return facts.pools if isinstance(facts.pools, Unknown) else None
+    can_meet = can_update_meet_rollout(view)
+    if isinstance(can_meet, Unknown):
+        return can_meet
+    when = "if the update reboots a node during the open rollout"
+    return Outage(RESTART_OUTAGE_SECONDS, when) if can_meet else None

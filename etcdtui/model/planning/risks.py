@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.obstacles.obstacle import Obstacle
+from etcdtui.model.obstacles.obstacle import OUTAGE_ACCEPTANCE, Obstacle
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +38,10 @@ def list_risks(obstacles: Iterable[Obstacle]) -> tuple[AcceptableRisk, ...]:
         for obstacle in obstacles
         if (acceptance := obstacle.acceptance)
     )
+
+
+def make_outage_risk(sentence: str) -> AcceptableRisk:
+    return AcceptableRisk(Refusal.OUTAGE, OUTAGE_ACCEPTANCE.title, sentence, OUTAGE_ACCEPTANCE.phrase)
 
 
 def make_version_defect_risk(cluster: str, defect: str) -> AcceptableRisk:

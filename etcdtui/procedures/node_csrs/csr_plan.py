@@ -11,6 +11,8 @@ from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.obstacle import Action
+from etcdtui.model.planning.risks import AcceptableRisk, list_risks
 from etcdtui.openshift import csrs
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.node_lists import (
@@ -18,6 +20,7 @@ from etcdtui.openshift.node_lists import (
     fetch_by_name,
     fetch_control_plane_nodes,
 )
+from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
@@ -27,6 +30,7 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.node_csrs.approval import MAX_LISTED_OBJECTIONS, CsrApprover, WaitCondition
+from etcdtui.procedures.obstacle_checks import Intent, check_no_new_risk
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.text import sanitize
 
@@ -34,6 +38,7 @@ KIND = "requests"
 NODE_READY_TIMEOUT = 600.0  # seconds from an approval to a node that is Ready
 MAX_LISTED_REQUESTS = 4  # in the plan's summary
 
+_INTENT = Intent(Action.APPROVE_REQUESTS)
 _STEP_EXPLANATION = (
     "An approved request lets a node into the cluster. Only requests of known nodes are offered. A node "
     "asks for a client certificate first, then for a serving one."
@@ -51,6 +56,12 @@ class CsrRequest:
         return plan_csr_approval(
             context.view, context.cluster, procedure_id=context.make_run_id(KIND), node=self.node
         )
+
+
+@dataclass(frozen=True, slots=True)
+class CsrDecision:
+    node: str = ""
+    accept: tuple[AcceptableRisk, ...] = ()
 
 
 def plan_csr_approval(
@@ -82,13 +93,14 @@ def plan_csr_approval(
         (sanitize(request.name, 40), request.summary) for request in waiting[:MAX_LISTED_REQUESTS]
     )
     unlisted = len(waiting) - len(summary)
-    procedure = build(procedure_id, view.name, CsrRequest(node), reasons)
+    decision = CsrDecision(node, list_risks(_INTENT.list_obstacles(view)))
+    procedure = build(procedure_id, view.name, decision, reasons)
     if unlisted:
         summary += (("More", str(unlisted)),)
-    return replace(procedure, summary=summary)
+    return replace(procedure, summary=(*summary, *summarise_risks(decision.accept)))
 
 
-def build(procedure_id: str, cluster: str, decision: CsrRequest, reasons: tuple[str, ...] = ()) -> Procedure:
+def build(procedure_id: str, cluster: str, decision: CsrDecision, reasons: tuple[str, ...] = ()) -> Procedure:
     """Build the approval procedure. If the decision names a node, its step also waits until that is Ready."""
     node = decision.node
     until = WaitCondition(
@@ -106,9 +118,12 @@ def build(procedure_id: str, cluster: str, decision: CsrRequest, reasons: tuple[
         cluster,
         title,
         decision,
-        (step,),
+        (*map(make_accept_risk_step, decision.accept), step),
         reasons,
-        conditions=(Condition("nodes are known", _check_nodes_known, frozenset({step.key})),),
+        conditions=(
+            Condition("nodes are known", _check_nodes_known, frozenset({step.key})),
+            Condition("no new risk", check_no_new_risk(_INTENT, decision.accept), frozenset({step.key})),
+        ),
         action="Review requests",
         noun="approval",
     )

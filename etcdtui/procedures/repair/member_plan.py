@@ -12,6 +12,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import find_restore_pods, list_hosts_without_pod
 from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
 from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, RepairKind, Trait, has_trait
@@ -19,8 +20,8 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.model.obstacles.postponement_rules import POSTPONEMENT_CODES
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
-from etcdtui.model.planning.outage import RESTART_OUTAGE_SECONDS, Outage
-from etcdtui.model.planning.risks import list_risks
+from etcdtui.model.planning.outage import RESTART_OUTAGE_SECONDS, Outage, describe_outage
+from etcdtui.model.planning.risks import list_risks, make_outage_risk
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.sources.evidence_rows import format_evidence_inline
 from etcdtui.model.sources.unknown import Unknown
@@ -42,6 +43,7 @@ from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.repair.member_steps import get_repair_strategy, make_repair_steps
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
+from etcdtui.procedures.repair.start_steps import announces_stop
 from etcdtui.procedures.replace.steps.operator_steps import GUARD_OFF_KEY
 from etcdtui.text import join_with_and, sanitize
 
@@ -130,6 +132,7 @@ class RepairRequest:
             raise NotAllowed(
                 f"{diagnosis.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
             ) from exc
+        decision = _add_outage_risk(view, decision)
         # The summary has the plan's own, longer measurement of the disk.
         reasons = tuple(str(row) for row in diagnosis.reasons if row.label != CONTENTS_LABEL)
         procedure = build(context.make_run_id(KIND), view.name, decision, reasons)
@@ -163,6 +166,17 @@ def _estimate_outage(view: ClusterView, cause: Cause) -> Outage | None:
     ):
         return Outage(None, "until the manifest of an API server is back", stops_etcd=False)
     return None
+
+
+def _add_outage_risk(view: ClusterView, decision: RepairDecision) -> RepairDecision:
+    """Ask for the phrase once, unless the cluster is too small to restart a member without an outage."""
+    outage = decision.outage
+    if outage is None or announces_stop(decision) or any(r.key == Refusal.OUTAGE for r in decision.accept):
+        return decision
+    if outage.stops_etcd and assess_cluster(view).health.quorum.voters < USUAL_NODE_COUNT:
+        return decision
+    risk = make_outage_risk(f"The repair interrupts {describe_outage(outage)}.")
+    return replace(decision, accept=(*decision.accept, risk))
 
 
 def _do_read_hosts_lack_api_server(view: ClusterView) -> bool:

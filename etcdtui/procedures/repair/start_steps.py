@@ -86,7 +86,7 @@ def _is_needed_voter(view: ClusterView, decision: RepairDecision) -> bool:
     return row is not None and row.is_voting and find_blocker(obstacles) is not None
 
 
-def _announces_stop(decision: RepairDecision) -> bool:
+def announces_stop(decision: RepairDecision) -> bool:
     """Return whether the plan says that etcd stays down until the user acts."""
     return decision.outage is not None and decision.outage.stops_etcd and decision.outage.seconds is None
 
@@ -109,7 +109,7 @@ def _check_kubelet_keeps_quorum(context: StepContext, decision: RepairDecision) 
 
 def make_kubelet_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
     conditions = member_checks.make_common_conditions(decision, keys)
-    if _announces_stop(decision):
+    if announces_stop(decision):
         return conditions
     check_quorum = _check_kubelet_keeps_quorum(decision)
     return *conditions, Condition("kubelet keeps quorum", check_quorum, frozenset({_KUBELET_STEP_KEY}))
@@ -133,7 +133,7 @@ def _check_member_may_keep_running(context: StepContext, decision: RepairDecisio
 
 
 def make_kubelet_steps(decision: RepairDecision) -> tuple[Step, ...]:
-    stops_etcd = _announces_stop(decision)
+    stops_etcd = announces_stop(decision)
     explanation = (
         "The kubelet starts etcd's container from the static pod manifest. Running containers are not "
         "affected, unless their manifests are missing."

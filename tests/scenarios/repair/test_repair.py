@@ -473,7 +473,7 @@ def test_manifest_of_a_needed_voter_is_put_back_before_its_kubelet_starts(simula
     stop_kubelet_without_manifest(cluster, etcdtui)
     outage = watch_quorum(cluster)
     plan = etcdtui.plan(REQUEST)
-    assert [step.key for step in plan.steps][:2] == ["manifest", "start"]
+    assert [step.key for step in plan.steps][:3] == ["accept outage", "manifest", "start"]
     assert "/static-pod-resources/" in plan.decision.source and plan.outage.when.startswith("if ")
     etcdtui.complete(plan)
     cluster.advance(300)
@@ -501,7 +501,7 @@ def test_kubelet_is_not_started_once_quorum_needs_a_member_without_a_manifest(si
     assert etcdtui.run(plan).ending is not Ending.DONE
     assert cluster.hosts[NODE_3].kubelet != "active"
     plan = etcdtui.plan(REQUEST)
-    assert plan.steps[0].key == "manifest"
+    assert next(step.key for step in plan.steps if step.changes) == "manifest"
     etcdtui.run(plan)
     if is_hung:  # its missing manifest was a problem of its own
         etcdtui.run(etcdtui.plan(REQUEST))

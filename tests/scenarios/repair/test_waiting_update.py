@@ -4,15 +4,18 @@ import pytest
 
 from etcdtui.cli.runs.plan_text import make_plan_event, print_plan
 from etcdtui.errors import Forbidden
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import POOLS
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.pool_updates import format_pause_command
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.model.planning.outage import Outage
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
+from tests.search.agreement.cold_start import run_command
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.faults import inject, start_rollout
 from tests.sim.machine_config import MASTER_POOL
@@ -56,6 +59,30 @@ def test_plan_states_the_outage_and_the_command_that_avoids_it(simulate, capsys,
     print_plan(plan, as_json=False)
     assert PAUSE in capsys.readouterr().out
     assert PAUSE in make_plan_event(plan)["warning"]
+
+
+@pytest.mark.parametrize("request_", [REPAIR, CsrRequest()], ids=["repair", "approval"])
+def test_outage_needs_its_phrase_before_any_change(simulate, request_):
+    cluster, etcdtui = stop_kubelet(simulate)
+    cluster.nodes.add_request("csr-ours", NODE_3)
+    first = etcdtui.plan(request_).steps[0]
+    assert first.gate.phrase == OUTAGE_PHRASE and not first.confirmed_with_plan
+
+
+def test_yes_flag_does_not_accept_the_outage(simulate):
+    cluster, etcdtui = stop_kubelet(simulate)
+    output = run_command(cluster, etcdtui.directory, f"fix {NODE_3} --yes")
+    assert output.exit_code != 0 and PAUSE in output.stdout
+    assert cluster.hosts[NODE_3].kubelet != "active"
+
+
+def test_update_that_starts_after_the_plan_stops_the_repair(simulate):
+    cluster, etcdtui = stop_kubelet(simulate, has_update=False)
+    plan = etcdtui.plan(REPAIR)
+    cluster.start_pool_update()
+    etcdtui.wait(60)
+    assert etcdtui.run(plan).code == Refusal.OUTAGE
+    assert cluster.hosts[NODE_3].kubelet != "active"
 
 
 @pytest.mark.parametrize("options", [{"has_rollout": False}, {"has_update": False}, {"size": 5}], ids=str)

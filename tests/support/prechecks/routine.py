@@ -3,6 +3,8 @@
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from etcdtui.lab.object_store import ETCDS
+from etcdtui.lab.operators.etcd import pretend_rollout
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
@@ -14,6 +16,7 @@ from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.faults import start_node_update
 from tests.sim.files import LAYOUT, File
 from tests.support.clusters.api_facts import change_facts
 from tests.support.clusters.views import NOW, make_host_backup_files, make_member
@@ -108,9 +111,14 @@ def approve_request(cluster, etcdtui):
     return etcdtui.plan(CsrRequest())
 
 
+def start_rollout_and_update(situation):
+    situation.cluster.store.update(ETCDS, "cluster", pretend_rollout)
+    start_node_update(situation.cluster, NODE_2)
+
+
 SCENARIOS = (
     Scenario(download_backup, {"manifest": (lose_local_copy,)}, tier="ci"),
-    Scenario(approve_request, {"approve": (lose_api,)}, tier="ci"),
+    Scenario(approve_request, {"approve": (lose_api, start_rollout_and_update)}, tier="ci"),
     Scenario(move_leadership, LEADERSHIP),
     Scenario(maintain_leader, MAINTENANCE),
     Scenario(back_up, BACKUP),
