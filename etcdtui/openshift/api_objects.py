@@ -14,6 +14,7 @@ from etcdtui.errors import (
 from etcdtui.etcd import cluster_version
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
+    PAUSE_MARK,
     FailedInstaller,
     MachineFacts,
     MachineSetFacts,
@@ -311,17 +312,18 @@ def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
                     name,
                     nodes=count_at(status, "machineCount"),
                     updated=count_at(status, "updatedMachineCount"),
-                    updating="Updating" in true_conditions or _has_new_configuration(pool),
+                    updating="Updating" in true_conditions or has_new_configuration(pool),
                     paused=dict_at(pool, "spec").get("paused") is True,
                     degraded="Degraded" in true_conditions,
                     updating_since=(updating.changed_at or 0.0) if updating else 0.0,
                     report=next(filter(None, messages), ""),
+                    pause_mark=text_at(pool, "metadata", "annotations", PAUSE_MARK),
                 )
             )
     return tuple(sorted(pools, key=lambda facts: facts.name))
 
 
-def _has_new_configuration(pool: Mapping[str, Any]) -> bool:
+def has_new_configuration(pool: Mapping[str, Any]) -> bool:
     """Return whether the pool's desired configuration is newer than the one in its status.
 
     The status is updated within seconds, but can take minutes if its
@@ -386,7 +388,9 @@ def _parse_node_update(annotations: Mapping[str, Any]) -> NodeUpdate:
     desired = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/desiredConfig")
     state = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/state")
     drain = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/desiredDrain")
-    update_pending = bool(desired) and current != desired
+    current_image = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/currentImage")
+    desired_image = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/desiredImage")
+    update_pending = (bool(desired) and current != desired) or current_image != desired_image
     if update_pending and state in ("Degraded", "Unreconcilable"):
         return NodeUpdate.FAILED
     if update_pending or state in ("Working", "Rebooting") or drain.startswith("drain-"):

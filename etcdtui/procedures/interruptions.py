@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
@@ -37,6 +38,7 @@ from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
 from etcdtui.procedures.kinds import get_kind, make_read_only_error
 from etcdtui.procedures.rollout_outage import add_rollout_outage
+from etcdtui.procedures.same_cluster import require_same_cluster
 from etcdtui.procedures.states import StepState
 from etcdtui.procedures.takeover.transfer import note_takeover, take_over_run
 from etcdtui.remote import background_jobs
@@ -357,9 +359,20 @@ class Interruptions:
                 raise NotAllowed(
                     running_message, "Resume the run to see how it ends, or to stop it.", code=Refusal.BUSY
                 )
+        self._release_pauses(run)
         self._journal.abandon(interruption.id, reason.strip(), self._cluster.now())
         run = self._journal.read_run(interruption.id)
         release_leftover_locks(run, self._cluster)
+
+    def _release_pauses(self, run: RunRecord) -> None:
+        """A failure must not keep the run open, because a restore may be waiting for that."""
+        if self._cluster.read_only or run.is_alive:
+            return
+        with suppress(EtcdTuiError):
+            if release := registry.rebuild_procedure(run).release_pauses:
+                self.require_own(run.id)
+                require_same_cluster(self._cluster.view(), run.kind, run.openshift_id)
+                release(self._cluster, build_history(run.entries))
 
     def _describe_run(self, run: RunRecord, *, query_hosts: bool = True) -> Interruption:
         """Describe when and where a run was interrupted. With ``query_hosts``, add its current state."""

@@ -270,6 +270,9 @@ class MachineSetFacts:
     fault: str = ""
 
 
+PAUSE_MARK = "etcdtui/paused-by"  # an annotation that tells a replacement's pause from somebody else's
+
+
 @dataclass(frozen=True, slots=True)
 class PoolFacts:
     """A MachineConfigPool, whose nodes are updated one after another.
@@ -286,6 +289,7 @@ class PoolFacts:
     degraded: bool = False
     updating_since: float = field(default=0.0, compare=False)
     report: str = field(default="", compare=False)  # the message of its most serious condition
+    pause_mark: str = ""  # the stamp of the replacement that has paused it
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,7 @@ from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.operators.pool_updates import (
     find_unpaused_pool,
     format_pause_command,
-    list_pending_pools,
+    list_forgettable_pauses,
     list_updating_voters,
 )
 from etcdtui.model.cluster.view import ClusterView
@@ -64,18 +64,19 @@ def check_paused_pools(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
     if (is_due := is_rollout_due(view)) is True:
         return  # a reboot could coincide with the rollout's restart of another voter
     caution = "" if is_due is False else "First make sure that no etcd rollout is open."
-    for pool in (pool for pool in list_pending_pools(view) if pool.paused):
-        command = format_pause_command(pool.name, paused=False)
+    for pool in list_forgettable_pauses(view):
+        command = format_pause_command(pool.name, paused=False, mark=pool.pause_mark)
+        is_waiting = pool.updated < pool.nodes
+        state = "its update is waiting" if is_waiting else "no replacement needs that any more"
+        effect = ", which reboots the nodes in turn" if is_waiting else ""
         yield Finding(
             FindingCode.POOL_PAUSED,
             f"paused-{pool.name}",
             Severity.WARNING,
-            f"The {pool.name} machine config pool is paused, and its update is waiting.",
+            f"The {pool.name} machine config pool is paused, and {state}.",
             make_rows("Updated", f"{pool.updated} of {pool.nodes} nodes")
             + make_rows("Note", "A replacement pauses it. No OpenShift update can finish meanwhile."),
-            make_manual_step(
-                "Unless it is paused on purpose, resume it, which reboots the nodes in turn", command
-            ),
+            make_manual_step(f"Unless it is paused on purpose, resume it{effect}", command),
             pool.name,
             caution=caution,
         )

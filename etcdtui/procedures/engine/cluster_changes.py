@@ -22,6 +22,10 @@ def has_changed_cluster(procedure: Procedure, history: RunHistory) -> bool:
     return bool(history.inherited_nodes or _list_started_changes(procedure, history))
 
 
+def has_only_paused(procedure: Procedure, history: RunHistory) -> bool:
+    return all(step.effects is Effect.PAUSES_UPDATE for step in _list_started_changes(procedure, history))
+
+
 def list_changed_hosts(procedure: Procedure, history: RunHistory, acting: str = "") -> tuple[str, ...]:
     """List the hosts or nodes that the run may have changed, once the step ``acting`` has run too."""
     steps = _list_started_changes(procedure, history, acting)

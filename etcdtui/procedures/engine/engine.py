@@ -19,7 +19,8 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.api_writes import run_api_writes
 from etcdtui.procedures.engine.checks import Checker, RunContext
-from etcdtui.procedures.engine.cluster_changes import has_changed_cluster
+from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, has_only_paused
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
 from etcdtui.procedures.engine.finished_runs import keep_finished_run
@@ -494,7 +495,7 @@ class _StepSequence:
         procedure, step = self._procedure, self._current_step
         if step is None or not procedure.needs_locks or self._busy_host:
             return None
-        if has_changed_cluster(procedure, self._session.history):
+        if has_changed_cluster(procedure, self._session.history) and not self._take_back_pauses(step):
             return None
         with suppress(JournalError):
             self._session.set_step_state(step, StepState.CANCELLED, "Stopped.")
@@ -503,6 +504,21 @@ class _StepSequence:
             "The restore is still unfinished" if procedure.inherits_changes else "The cluster is unchanged"
         )
         return Finished(Ending.CANCELLED, f"Stopped at “{step.title}”. {outcome}.")
+
+    def _take_back_pauses(self, step: Step) -> bool:
+        """Undo the run's changes if it has only paused updates, and return whether that is done."""
+        release, history = self._procedure.release_pauses, self._session.history
+        if release is None or not has_only_paused(self._procedure, history):
+            return False
+        pause = next(step for step in self._procedure.steps if step.effects is Effect.PAUSES_UPDATE)
+
+        def resume() -> bool:
+            return self._locks.are_still_held(pause) and release(self._cluster, history)
+
+        try:
+            return self._session.run_with_progress(step, resume, "Resuming updates", interruptible=False)
+        except (EtcdTuiError, LeftRunning):
+            return False
 
     def _make_cancelled_result(self) -> Finished:
         if not self._session.history.has_side_effects:

@@ -609,6 +609,8 @@ class Procedure:
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter
     planned_voters: int = 0  # the size that it aims at
     replaced_nodes: tuple[str, ...] = ()  # those whose member it removes or adds
+    # Resumes what it has paused when it ends early, and returns whether that was safe. Raises EtcdTuiError.
+    release_pauses: Callable[[ClusterAccess, RunHistory], bool] | None = field(default=None, compare=False)
 
     # -- For a repair
     cured_cause: str = ""  # of a member's repair

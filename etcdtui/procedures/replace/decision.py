@@ -316,6 +316,7 @@ class Replacement:
     no_backup_reason: str = ""  # if set, it asks to go on without one, instead of waiting for one
     outage: Outage | None = None
     paused_pools: tuple[str, ...] = ()  # the machine config pools to pause meanwhile
+    pause_mark: str = ""  # left on them, so that a later run can resume them; older runs leave none
 
     @property
     def overrides(self) -> Any:

@@ -21,7 +21,7 @@ from etcdtui.procedures.replace.outage import find_unread_fact
 from etcdtui.procedures.replace.providers import KeptHostProvider, get_provider
 from etcdtui.procedures.replace.sole_backup import list_backup_risks, list_discarded_hosts
 from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
-from etcdtui.procedures.replace.steps.pool_steps import can_release_update, list_waiting_pools
+from etcdtui.procedures.replace.steps.pool_steps import list_waiting_pools
 from etcdtui.text import format_count, join_with_and, sanitize
 
 _CAUSE_SUMMARIES = {
@@ -62,9 +62,10 @@ def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
 
 
 def _summarize_update(view: ClusterView, replacement: Replacement) -> str:
-    if names := join_with_and(replacement.paused_pools):
+    """The pause is routine, and gets a line only if it holds an update back."""
+    waiting = list_waiting_pools(view, replacement.members) if replacement.paused_pools else []
+    if names := join_with_and([pool.name for pool in waiting if pool.pause_mark or not pool.paused]):
         return f"the {names} pool will be paused meanwhile, so no other node begins"
-    waiting = list_waiting_pools(view, replacement.members) if can_release_update(replacement.members) else ()
     names = join_with_and([pool.name for pool in waiting])
     return f"the {names} pool is paused already; resume it yourself afterwards" if names else ""
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import ClassVar
 
 from etcdtui.advice_text import Advice
@@ -60,6 +61,7 @@ from etcdtui.procedures.replace.outage import (
     get_planned_outage,
     should_keep_node,
 )
+from etcdtui.procedures.replace.promotion import make_promotion_watch
 from etcdtui.procedures.replace.reasons import (
     build_summary,
     describe_possible_successor,
@@ -172,6 +174,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         no_backup_reason,
         forecast.outage if forecast else None,
         pool_steps.list_pools_to_pause(view, decisions),
+        pause_mark=first.stamp,
     )
     procedure = build(procedure_id, view.name, replacement, reasons)
     for decision in decisions:
@@ -497,6 +500,8 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         reasons,
         outage=get_planned_outage(decision),
         conditions=make_conditions(decision, steps),
+        watch=make_promotion_watch(decisions),
+        release_pauses=partial(pool_steps.release_pools, decision),
         retired_hosts=tuple(
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE
         ),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import pairwise, product
+from itertools import pairwise, product, takewhile
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -70,7 +70,7 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     steps += (
         *backup_steps.make_backup_steps(procedure_id, cluster, replacement),
         *map(make_accept_risk_step, replacement.accept),
-        *map(pool_steps.make_pause_step, replacement.paused_pools),
+        *(pool_steps.make_pause_step(pool, replacement.pause_mark) for pool in replacement.paused_pools),
     )
     for decision in decisions:
         steps += _label_steps_for_member(
@@ -88,9 +88,9 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     deleted_secrets = {name for decision in decisions for name in decision.platform.secrets}
     steps += rejoin_steps.make_health_steps(last, deleted_secrets)
     steps += node_steps.make_static_pods_steps(decisions)
-    steps += map(pool_steps.make_resume_step, replacement.paused_pools)
+    steps += (pool_steps.make_resume_step(pool, replacement.pause_mark) for pool in replacement.paused_pools)
     steps.append(make_report_step(decisions))
-    steps = [add_backup_risks(step, replacement) for step in steps]
+    steps = [add_backup_risks(step, replacement) for step in _group_pauses(steps)]
     if first.merges_questions:
         steps = _cover_routine_gates(decisions, steps)
     turns_guard_on = any(
@@ -99,6 +99,19 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     if first.platform.keeps_guard or not turns_guard_on:
         return [replace(step, phase="Verify health") if step.phase == FINAL_PHASE else step for step in steps]
     return steps
+
+
+def _group_pauses(steps: Sequence[Step]) -> Sequence[Step]:
+    """Let the pauses share a line with what follows them, so that a plan fits a small terminal."""
+    pauses = [index for index, step in enumerate(steps) if Effect.PAUSES_UPDATE in step.effects]
+    if not pauses:
+        return steps
+    following = steps[pauses[-1] + 1]
+    title = following.phase or following.title
+    phase = f"Pause updates, {title[0].lower()}{title[1:]}"
+    rest = takewhile(lambda step: step.phase and step.phase == following.phase, steps[pauses[-1] + 2 :])
+    keys = {following.key, *(steps[index].key for index in pauses), *(step.key for step in rest)}
+    return [replace(step, phase=phase) if step.key in keys else step for step in steps]
 
 
 def _cover_routine_gates(decisions: Sequence[ReplaceDecision], steps: Sequence[Step]) -> list[Step]:

@@ -1,5 +1,7 @@
 """An update of the nodes does not reboot one of the last two voters during a replacement."""
 
+from dataclasses import replace
+
 import pytest
 
 from etcdtui.errors import Forbidden
@@ -11,6 +13,7 @@ from etcdtui.model.findings.finding import Severity
 from etcdtui.model.planning.outage import OUTAGE_PHRASE
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject, lose_node_in_update
@@ -50,17 +53,97 @@ def test_pool_is_paused_before_the_removal_and_resumed_at_the_end(simulate):
     outage, states = watch_quorum(cluster), []
     user = make_user().at("remove", StepState.WAITING, lambda: states.append(cluster.is_pool_paused))
     finished = etcdtui.complete(etcdtui.prepared, user)
-    assert "pause pool" in [question.step for question in user.questions] and states == [True]
+    assert states == [True]
     assert not cluster.is_pool_paused and etcdtui.prepared.outage is None
     assert any("has finished its update" in task.message for task in finished.tasks)
     cluster.advance_until(lambda: cluster.machine_config.is_updated)
     assert not outage
 
 
-def test_declined_pause_changes_nothing(simulate):
-    cluster, etcdtui = simulate(lose_first_node_of_update)
-    etcdtui.run(etcdtui.prepared, make_user().answers("pause pool", UserChoice.STOP))
-    assert not list_cluster_changes(cluster)
+def lose_node_without_update(cluster, etcdtui):
+    cluster.machine_config.create_pool()
+    inject(cluster, OFF, NODE_3)
+    etcdtui.wait(200)
+    return etcdtui.plan(REQUEST)
+
+
+def read_pool(etcdtui):
+    (pool,) = etcdtui.wait(10).platform.pools
+    return pool.paused, bool(pool.pause_mark)
+
+
+def test_declined_removal_resumes_the_pool_and_ends_the_run(simulate):
+    cluster, etcdtui = simulate(lose_node_without_update)
+    finished = etcdtui.run(etcdtui.prepared, make_user().answers("remove", UserChoice.STOP))
+    assert len(list_cluster_changes(cluster)) == 2 and read_pool(etcdtui) == (False, False)
+    assert finished.ending is Ending.CANCELLED and not etcdtui.operations.list_interrupted_runs()
+
+
+@CI
+def test_declined_removal_leaves_the_run_open_while_an_update_is_waiting(simulate):
+    _, etcdtui = simulate(lose_first_node_of_update)
+    finished = etcdtui.run(etcdtui.prepared, make_user().answers("remove", UserChoice.STOP))
+    assert finished.ending is Ending.STOPPED and read_pool(etcdtui) == (True, True)
+
+
+@CI
+@pytest.mark.parametrize("is_update_waiting", [False, True])
+def test_abandoning_resumes_the_pool_or_leaves_that_to_the_next_replacement(simulate, is_update_waiting):
+    cluster, etcdtui = simulate(lose_node_without_update)
+    outage = watch_quorum(cluster)
+    etcdtui.run(etcdtui.prepared, make_user().leave_at("old node", StepState.DONE))
+    if is_update_waiting:
+        cluster.start_pool_update()
+    assert read_pool(etcdtui) == (True, True)
+    etcdtui.operations.abandon(*etcdtui.operations.list_interrupted_runs(), "It takes too long.")
+    assert read_pool(etcdtui) == (is_update_waiting, is_update_waiting)
+    _, colleague = simulate.start_on(cluster)
+    colleague.wait(10)
+    colleague.complete(colleague.plan(ReplaceRequest(node=NODE_3)), make_user())
+    assert read_pool(colleague) == (False, False) and not outage
+
+
+@CI
+def test_abandoning_leaves_the_pause_of_somebody_else(simulate):
+    cluster, etcdtui = simulate(lose_node_without_update)
+    cluster.set_pool_paused(paused=True)
+    etcdtui.run(etcdtui.prepared, make_user().leave_at("old node", StepState.DONE))
+    etcdtui.operations.abandon(*etcdtui.operations.list_interrupted_runs(), "It takes too long.")
+    assert read_pool(etcdtui) == (True, False)
+
+
+@CI
+@pytest.mark.parametrize("fault", [OFF, "wal", ""], ids=["new host", "in place", "exchange"])
+def test_update_that_starts_during_the_run_waits_for_its_end(simulate, fault):
+    cluster, etcdtui = simulate()
+    cluster.machine_config.create_pool()
+    if fault:
+        inject(cluster, fault, NODE_3)
+    etcdtui.wait(200)
+    outage, events = watch_quorum(cluster), []
+    user = make_user().at("pause pool", StepState.DONE, cluster.start_pool_update)
+    user.at("hash", StepState.DONE, lambda: events.extend(cluster.machine_config.events))
+    etcdtui.complete(etcdtui.plan(replace(REQUEST, exchange=not fault)), user)
+    cluster.advance_until(lambda: cluster.machine_config.is_updated)
+    assert not events and not outage
+
+
+@CI
+def test_cluster_without_a_pool_is_replaced_although_the_pools_were_not_read(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.api.errors["list", "machineconfigpools"] = Forbidden("This login may not list the pools.")
+    etcdtui.wait(10)
+    plan = etcdtui.plan(REQUEST)
+    assert "pause pool" in list_keys(plan)
+    etcdtui.complete(plan, make_user())
+
+
+@CI
+def test_learner_that_the_operator_does_not_promote_is_promoted_before_a_voter_restarts(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    outage, cluster.operators.is_promotion_delayed = watch_quorum(cluster), True
+    finished = etcdtui.complete(etcdtui.prepared, make_user())
+    assert not outage and "etcdtui has promoted" in finished.message
 
 
 @CI
@@ -84,16 +167,7 @@ def test_pause_of_somebody_else_is_left_alone(simulate, when):
     cluster.set_pool_paused(paused=True)
     etcdtui.wait(10)
     finished = etcdtui.complete(etcdtui.plan(REQUEST) if "before" in when else etcdtui.prepared, make_user())
-    assert "pause pool" not in [question.step for question in etcdtui.user.questions]
     assert cluster.is_pool_paused and any(RESUME in task.message for task in finished.tasks)
-
-
-def test_pool_that_is_up_to_date_is_not_paused(simulate):
-    cluster, etcdtui = simulate()
-    cluster.machine_config.create_pool()
-    inject(cluster, OFF, NODE_3)
-    etcdtui.wait(200)
-    assert "pause pool" not in list_keys(etcdtui.plan(REQUEST))
 
 
 def test_update_that_comes_up_after_the_plan_stops_the_run_and_names_the_pause(simulate):
@@ -116,7 +190,7 @@ def test_pause_of_an_abandoned_run_is_a_finding_once_the_cluster_is_complete(sim
     etcdtui.operations.abandon(interruption, "The operator does the rest.")
     assert find_finding(assess(etcdtui), FindingCode.POOL_PAUSED) is None
     cluster.advance(1500)
-    assert RESUME in find_finding(assess(etcdtui), FindingCode.POOL_PAUSED).next_step
+    assert RESUME[:-2] in find_finding(assess(etcdtui), FindingCode.POOL_PAUSED).next_step
     cluster.set_pool_paused(paused=False)
     assert find_finding(assess(etcdtui), FindingCode.POOL_PAUSED) is None
 
@@ -153,20 +227,8 @@ def test_drain_that_only_the_lost_node_holds_back_is_announced_and_needs_the_phr
     etcdtui.wait(200)
     plan = etcdtui.plan(REQUEST)
     assert f"when the update reboots {NODE_2}" in plan.outage.when
-    etcdtui.run(plan, make_user().answers("pause pool", UserChoice.STOP))
+    etcdtui.run(plan, make_user().answers("remove", UserChoice.STOP))
     assert OUTAGE_PHRASE in list_phrases(etcdtui.user)
-
-
-@CI
-def test_lost_node_that_was_the_last_of_its_update_needs_no_pause(simulate):
-    cluster, etcdtui = simulate()
-    cluster.start_pool_update()
-    cluster.advance_until(lambda: ("evict", NODE_3) in cluster.machine_config.events)
-    inject(cluster, OFF, NODE_3)
-    etcdtui.wait(300)
-    plan = etcdtui.plan(REQUEST)
-    assert "pause pool" not in list_keys(plan)
-    etcdtui.complete(plan, make_user())
 
 
 def test_update_that_only_a_node_shows_is_paused_too(simulate):

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection
+from typing import Any
 
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.platform import NodeFacts, PoolFacts
+from etcdtui.model.cluster.platform import PAUSE_MARK, NodeFacts, PoolFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import get_seen
 
@@ -41,10 +42,18 @@ def list_updating_voters(view: ClusterView) -> list[NodeFacts]:
     return [node for node in get_seen(view.platform.nodes, ()) if node.update and node.name in names]
 
 
-def build_pause_patch(*, paused: bool) -> dict[str, dict[str, bool]]:
-    return {"spec": {"paused": paused}}
+def build_pause_patch(*, paused: bool, mark: str = "") -> dict[str, Any]:
+    """A ``mark`` is set with the pause, and removed with it."""
+    patch: dict[str, Any] = {"spec": {"paused": paused}}
+    return {**patch, "metadata": {"annotations": {PAUSE_MARK: mark if paused else None}}} if mark else patch
 
 
-def format_pause_command(pool: str, *, paused: bool) -> str:
-    patch = json.dumps(build_pause_patch(paused=paused))
+def format_pause_command(pool: str, *, paused: bool, mark: str = "") -> str:
+    patch = json.dumps(build_pause_patch(paused=paused, mark=mark))
     return f"oc patch machineconfigpool/{pool} --type=merge -p '{patch}'"
+
+
+def list_forgettable_pauses(view: ClusterView) -> list[PoolFacts]:
+    """Return the paused pools whose update is waiting, or that a replacement has paused."""
+    pending = list_pending_pools(view)
+    return [pool for pool in view.platform.seen_pools if pool.paused and (pool.pause_mark or pool in pending)]

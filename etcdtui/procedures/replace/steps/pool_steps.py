@@ -1,37 +1,47 @@
-"""Pauses an update of the nodes while a voter is missing or restarting, and resumes it at the end."""
+"""Keeps the machine config pools paused while voters are missing or restarting.
+
+A spare vote is not enough, because each change of members starts a rollout, which does not wait for a drained
+node. Every end of the run resumes the pools, unless an update is waiting that quorum cannot afford yet. The
+pause then keeps its mark, by which the next replacement takes it over and `status` reports it.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.operators.pool_updates import (
     build_pause_patch,
     format_pause_command,
+    list_forgettable_pauses,
     list_pending_pools,
 )
 from etcdtui.model.cluster.platform import PoolFacts
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.unknown import Unknown, describe_unknown, get_seen
-from etcdtui.openshift.api_objects import POOLS_PATH
-from etcdtui.openshift.json_values import value_at
+from etcdtui.openshift.api_objects import POOLS_PATH, has_new_configuration, parse_pools
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
-from etcdtui.procedures.engine.procedure import ApiWrites, Gate, Step, StepContext, Write
+from etcdtui.procedures.engine.history import RunHistory
+from etcdtui.procedures.engine.procedure import ClusterAccess, Step, StepContext, Write
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
 from etcdtui.procedures.replace.outage import list_deleted_nodes, list_remaining_voters
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, make_single_write
-from etcdtui.procedures.states import GateKind
 
 MASTER_POOL = "master"
+POLL_TIMEOUT = 10.0
 
 
 def can_release_update(decisions: Sequence[ReplaceDecision]) -> bool:
@@ -46,11 +56,10 @@ def can_release_update(decisions: Sequence[ReplaceDecision]) -> bool:
 
 
 def list_pools_to_pause(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> tuple[str, ...]:
-    if not can_release_update(decisions):
+    if not decisions[0].platform.operator:
         return ()
-    if isinstance(view.platform.pools, Unknown):  # a Node still shows that an update has begun
-        return (MASTER_POOL,) if any(node.update for node in get_seen(view.platform.nodes, ())) else ()
-    return tuple(pool.name for pool in list_waiting_pools(view, decisions) if not pool.paused)
+    pools = view.platform.pools
+    return (MASTER_POOL,) if isinstance(pools, Unknown) else tuple(pool.name for pool in pools)
 
 
 def list_waiting_pools(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> list[PoolFacts]:
@@ -64,67 +73,123 @@ def _make_key(verb: str, pool: str) -> str:
     return f"{verb} pool" if pool == MASTER_POOL else f"{verb} pool {pool}"
 
 
-def make_pause_step(pool: str) -> Step:
-    reason = "Once the old node is deleted, its update would reboot a voter."
-    undo = f"once all members vote, {format_pause_command(pool, paused=False)}"
+def make_pause_step(pool: str, mark: str) -> Step:
+    undo = f"once all members vote, {format_pause_command(pool, paused=False, mark=mark)}"
+    write = _plan_write(pool, mark, paused=True)
     return Step(
         key=_make_key("pause", pool),
         title=f"Pause the {pool} pool",
-        explanation=f"{reason} The last step resumes it.",
-        action=_make_pause_write(pool, paused=True),
+        explanation="An update of the nodes would reboot a needed voter. The last step resumes it.",
+        action=make_single_write(write, _check_held(pool, mark)),
         effects=Effect.PAUSES_UPDATE,
-        gate=Gate(
-            GateKind.CONFIRM,
-            prompt=f"Pause the {pool} machine config pool until the end of the run?",
-            facts=(("Why", reason),),
-            action="Pause",
-        ),
-        already_done=_check_paused(pool, paused=True),
+        skip_if=_check_pool_absent(pool),
+        already_done=_check_held(pool, mark),
         changes=(StepChange(f"the {pool} pool is paused", undo),),
         skippable=False,
     )
 
 
-def make_resume_step(pool: str) -> Step:
+def make_resume_step(pool: str, mark: str) -> Step:
+    write = _plan_write(pool, mark, paused=False)
     return Step(
         key=_make_key("resume", pool),
         title=f"Resume the {pool} pool",
-        explanation="Its update continues, and reboots one node at a time.",
+        explanation="If an update is waiting, it then reboots one node at a time.",
         phase=FINAL_PHASE,
-        action=_make_pause_write(pool, paused=False),
+        action=make_single_write(write, _check_released(pool)),
         effects=Effect.RESUMES_UPDATE,
-        already_done=_check_paused(pool, paused=False),
+        already_done=_check_released(pool),
         skip_if=_check_must_stay_paused(pool),
         changes=(),
         undoes=_make_key("pause", pool),
     )
 
 
-def _make_pause_write(pool: str, *, paused: bool) -> ApiWrites:
-    write = Write("patch", f"{POOLS_PATH}/{pool}", build_pause_patch(paused=paused))
-    return make_single_write(write, _check_paused(pool, paused=paused))
+def _plan_write(pool: str, mark: str, *, paused: bool) -> Write:
+    return Write("patch", f"{POOLS_PATH}/{pool}", build_pause_patch(paused=paused, mark=mark))
+
+
+def _fetch_pool(cluster: ClusterAccess, name: str) -> PoolFacts | None:
+    """Its ``updating`` says only whether a node has yet to be updated, and not that one is down."""
+    try:
+        document = cluster.get_api_client().get(f"{POOLS_PATH}/{name}")
+    except NotFound:
+        return None
+    (pool,) = parse_pools([document])
+    return replace(pool, updating=pool.updated < pool.nodes or has_new_configuration(document))
 
 
 @deferred
-def _check_paused(context: StepContext, pool: str, *, paused: bool) -> CheckResult:
-    is_paused = value_at(context.get_api_client().get(f"{POOLS_PATH}/{pool}"), "spec", "paused") is True
-    return CheckResult(is_paused is paused, f"The {pool} pool is {'paused' if is_paused else 'not paused'}.")
+def _check_pool_absent(context: StepContext, name: str) -> CheckResult:
+    return CheckResult(_fetch_pool(context, name) is None, "the cluster has no such pool.")
 
 
 @deferred
-def _check_must_stay_paused(context: StepContext, pool: str) -> CheckResult:
-    if not context.get_step_history(_make_key("pause", pool)).has_started:
-        return CheckResult(True, "somebody else has paused it.")
-    is_missing = bool(assess_cluster(context.view()).health.expected_members)
-    return CheckResult(is_missing, "its update has to wait until all members are there.")
+def _check_held(context: StepContext, name: str, mark: str) -> CheckResult:
+    """An earlier replacement's pause gets this one's mark. Somebody else's gets none."""
+    pool = _fetch_pool(context, name)
+    is_held = pool is None or (pool.paused and (not mark or pool.pause_mark in ("", mark)))
+    return CheckResult(is_held, f"The {name} pool is {'paused' if is_held else 'not paused by this run'}.")
 
 
-def check_update_can_resume(context: StepContext) -> CheckResult:
+@deferred
+def _check_released(context: StepContext, name: str) -> CheckResult:
+    """A mark that stays after a resumption by hand would claim somebody's next pause."""
+    pool = _fetch_pool(context, name)
+    is_paused = pool is not None and pool.paused
+    has_mark = pool is not None and bool(pool.pause_mark)
+    return CheckResult(
+        not (is_paused or has_mark), f"The {name} pool is {'' if is_paused else 'not '}paused."
+    )
+
+
+@deferred
+def _check_must_stay_paused(context: StepContext, name: str) -> CheckResult:
+    pool = _fetch_pool(context, name)
+    if pool is None:
+        return CheckResult(True, "the cluster has no such pool.")
+    if not (pool.pause_mark or context.get_step_history(_make_key("pause", name)).has_started):
+        return CheckResult(True, "this run has not paused it.")
     health = assess_cluster(context.view()).health
-    if health.all_voters_healthy and health.quorum.fault_tolerance:
-        return CheckResult(True, "A node can reboot.")
+    is_missing = bool(health.expected_members) or 0 < health.quorum.voters < USUAL_NODE_COUNT
+    return CheckResult(
+        pool.paused and pool.updating and is_missing, "its update has to wait until all members are there."
+    )
+
+
+def _can_node_reboot(view: ClusterView) -> bool:
+    health = assess_cluster(view).health
+    return health.all_voters_healthy and health.quorum.fault_tolerance > 0
+
+
+@deferred
+def check_update_can_resume(context: StepContext, names: Sequence[str]) -> CheckResult:
+    pools = (_fetch_pool(context, name) for name in names)
+    if not any(pool and pool.updating for pool in pools) or _can_node_reboot(context.view()):
+        return CheckResult(True, "No update can cost the quorum.")
     message = "The update must stay paused until all members are healthy. Diagnose them, then try again."
     return CheckResult(False, message, code=Refusal.QUORUM_AT_RISK)
+
+
+def release_pools(replacement: Replacement, cluster: ClusterAccess, history: RunHistory) -> bool:
+    """Resume the pools of a run that ends early, and return whether none is left. Raises EtcdTuiError."""
+    mark, is_complete = replacement.pause_mark, True
+    for name in replacement.paused_pools:
+        pause, resume = (history.get_step(_make_key(verb, name)) for verb in ("pause", "resume"))
+        pool = _fetch_pool(cluster, name) if pause.has_started and not resume.succeeded else None
+        if pool is None or pool.pause_mark != mark:
+            continue
+        if pool.paused and pool.updating and not _is_settled(cluster.refresh_view(POLL_TIMEOUT)):
+            is_complete = False
+            continue
+        write = _plan_write(name, mark, paused=False)
+        cluster.get_api_client().patch(write.path, write.body)
+    return is_complete
+
+
+def _is_settled(view: ClusterView) -> bool:
+    is_complete = not assess_cluster(view).health.expected_members
+    return is_complete and _can_node_reboot(view) and is_rollout_due(view) is False
 
 
 @deferred
@@ -138,8 +203,11 @@ def check_no_update_waiting(context: StepContext, replacement: Replacement) -> C
         return CheckResult(True, "No Node is left that holds an update back.")
     if isinstance(pools, Unknown) and not (pools.problem and pools.problem.fault is Fault.PERMISSION):
         return refuse_as_unknown(describe_api_wait(pools))
-    for pool in list_pools_to_pause(view, decisions):
-        if _check_paused(pool, paused=True)(context).allowed:
+    waiting = [pool.name for pool in list_waiting_pools(view, decisions) if not pool.paused]
+    if isinstance(pools, Unknown) and any(node.update for node in get_seen(nodes, ())):
+        waiting = [MASTER_POOL]
+    for pool in waiting:
+        if _check_held(pool, "")(context).allowed:
             continue
         message = Advice(
             f"An update of the {pool} pool is waiting, and would reboot a voter once the old node is "
@@ -153,13 +221,15 @@ def check_no_update_waiting(context: StepContext, replacement: Replacement) -> C
 def list_remaining_tasks(view: ClusterView) -> list[RemainingTask]:
     """Remind the user of a pool that is still paused, or of an update that goes on."""
     tasks = []
-    for pool in list_pending_pools(view):
-        if pool.paused:
-            command = ShellCommand(format_pause_command(pool.name, paused=False), is_held=True)
-            message = f"The {pool.name} pool is paused. Once all members are healthy, resume its update:"
-            tasks.append(RemainingTask(Advice(message, command), is_later=True))
-        else:
-            tasks.append(RemainingTask(f"Reboot no node until the {pool.name} pool has finished its update."))
+    for pool in list_forgettable_pauses(view):
+        command = format_pause_command(pool.name, paused=False, mark=pool.pause_mark)
+        message = f"The {pool.name} pool is paused. Once all members are healthy, resume it:"
+        tasks.append(RemainingTask(Advice(message, ShellCommand(command, is_held=True)), is_later=True))
+    tasks += (
+        RemainingTask(f"Reboot no node until the {pool.name} pool has finished its update.")
+        for pool in list_pending_pools(view)
+        if not pool.paused
+    )
     if isinstance(pools := view.platform.pools, Unknown) and view.api_configured:
         message = Advice(
             f"Could not check {describe_unknown([pools])}.",

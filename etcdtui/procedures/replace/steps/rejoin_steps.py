@@ -22,7 +22,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.planning.member_removal import check_member_addition
-from etcdtui.model.sources.unknown import Unknown, get_seen, is_absent
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
@@ -46,7 +46,7 @@ from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.replace import checks
-from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, NEW_MEMBER_PHASE
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
@@ -93,8 +93,8 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
         key="scale",
         title=NEW_MEMBER_PHASE,
         phase=NEW_MEMBER_PHASE,
-        explanation="The etcd operator adds it and rolls out to every host. "
-        "Do not change anything in the meantime.",
+        explanation="The etcd operator adds it and rolls out to every host. If it is late in promoting the "
+        "learner, etcdtui runs “etcdctl member promote”. Do not change anything in the meantime.",
         action=LocalWork(checks.do_nothing),
         goal=watch_new_member(decision, goal),
         changes=(),
@@ -211,11 +211,7 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
     view = context.view()
     rows = list_new_members(decision, view)
     if not rows:
-        obstacles = (
-            _describe_blocking_members(decision, view),
-            _describe_api_progress(decision, view),
-            _advise_on_old_disk(decision, view),
-        )
+        obstacles = (_describe_blocking_members(decision, view), _describe_api_progress(decision, view))
         return CheckResult(False, Advice("No new member yet.", *obstacles))
     if len(rows) > 1 + len(decision.replaced_later) + decision.missing_voter_count:
         names = join_with_and([f"{new_row.member.label} ({new_row.member.hex_id})" for new_row in rows])
@@ -257,22 +253,6 @@ def _describe_blocking_members(decision: ReplaceDecision, view: ClusterView) -> 
     if not names or not decision.platform.operator:
         return ""
     return f"The etcd operator adds no member while one is unhealthy: {join_with_and(names)}."
-
-
-def _advise_on_old_disk(decision: ReplaceDecision, view: ClusterView) -> str:
-    """Return advice for a rebuilt host whose old data may prevent the operator from adding it."""
-    if (
-        not decision.platform.operator
-        or decision.platform.rebuild is not MachineReplacement.BY_HAND
-        or not decision.reusable_name
-        or is_absent(view.platform.find_node(decision.reusable_name))
-    ):
-        return ""
-    return Advice(
-        f"If {decision.name} came back with its old disk, the old data keeps it from joining. On "
-        "that host, run:",
-        ShellCommand(f"sudo mv -T {decision.data_path} {decision.moved_data_path}", is_held=True),
-    )
 
 
 def _format_lag(row: MemberHealth) -> str:

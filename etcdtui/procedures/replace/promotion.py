@@ -1,0 +1,82 @@
+"""Promotes the new member if the etcd operator is late in doing so.
+
+A learner's pod is Ready without a vote, so the rollout goes on to restart the voters about a minute later.
+The run may be at any step or question by then, which is why this is a watch.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from etcdtui.etcd.commands import make_member_promote_command
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.history import RunHistory
+from etcdtui.procedures.engine.procedure import StepContext, Watch, WatchReporter
+from etcdtui.procedures.replace.checks import check_same_cluster
+from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
+from etcdtui.remote.etcdctl_client import EtcdctlClient
+from etcdtui.text import sanitize
+
+POLL_INTERVAL = 10.0
+OPERATOR_SECONDS = 5.0  # it usually promotes a second after the learner answers
+
+
+def make_promotion_watch(decisions: Sequence[ReplaceDecision]) -> Watch | None:
+    first = decisions[0]
+    if not (first.platform.operator and first.needs_successor):
+        return None
+    return Watch(("learner",), lambda _: _LearnerWatch(first).poll, _describe, _list_changes, lambda _: ())
+
+
+def _find_ready_learner(decision: ReplaceDecision, view: ClusterView) -> Member | None:
+    """Only beside an even number of voters is one more vote a pure gain, because quorum needs no more."""
+    assessment = assess_cluster(view)
+    quorum = assessment.health.quorum
+    if quorum.voters % 2 or not quorum.has_majority:
+        return None
+    leaving_ids = {node.member_id for node in assessment.nodes if node.is_being_deleted}
+    learners = (
+        row.member for row in list_new_members(decision, view) if row.member.learner and row.is_current
+    )
+    return next((member for member in learners if member.id not in leaving_ids), None)
+
+
+@dataclass(slots=True)
+class _LearnerWatch:
+    decision: ReplaceDecision
+    learner: Member | None = None  # at the last poll
+
+    def poll(self, context: StepContext, report: WatchReporter) -> float:
+        if not context.get_step_history("state").is_settled:
+            return POLL_INTERVAL
+        previous, self.learner = self.learner, _find_ready_learner(self.decision, context.view())
+        if self.learner is None:
+            return POLL_INTERVAL
+        if self.learner != previous or not check_same_cluster(self.decision)(context).allowed:
+            return OPERATOR_SECONDS
+        host, access = context.find_etcdctl(self.learner.name)
+        runner, label = report.guard_runner(host, context.runner(host)), self.learner.label
+        report.record(self.learner.hex_id, {"name": label, "is_promoted": False})
+        EtcdctlClient(runner, access).run(
+            f"promote {label}", make_member_promote_command(access, self.learner.id)
+        )
+        report.record(self.learner.hex_id, {"name": label, "is_promoted": True})
+        return POLL_INTERVAL
+
+
+def _list_changes(history: RunHistory) -> Iterator[StepChange]:
+    for facts in history.watched.values():
+        name = sanitize(str(facts.get("name")))
+        yield StepChange(f"{name} is a voting member", is_certain=bool(facts.get("is_promoted")))
+
+
+def _describe(history: RunHistory) -> str:
+    names = (
+        sanitize(str(facts.get("name"))) for facts in history.watched.values() if facts.get("is_promoted")
+    )
+    return " ".join(f"etcdtui has promoted {name}, because the etcd operator was late." for name in names)
