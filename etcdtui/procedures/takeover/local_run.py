@@ -57,7 +57,9 @@ def rebuild_shared_run(
     entries = []
     for entry in (*record.entries, *_assume_start(record, steps, cluster)):
         step = steps.get(entry.step)
-        if step and (not step.local_until or history.get_step(step.local_until).is_settled):
+        if entry.kind == "watched":  # it belongs to no step
+            entries.append(entry)
+        elif step and (not step.local_until or history.get_step(step.local_until).is_settled):
             entries.append(_adapt_entry(entry, step, record.run))
     return procedure, entries
 

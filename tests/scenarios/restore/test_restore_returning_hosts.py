@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from etcdtui.errors import HostKeyUnknown
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -113,6 +114,49 @@ def test_hosts_that_come_back_after_the_script_join_without_their_old_data(start
     assert "moved aside before etcd could start" in list_notices(user)[-1]
     kept = [cluster.hosts[name].files[f"/var/lib/etcd-restore-{plan.decision.stamp}"] for name in OLD_HOSTS]
     assert kept == old_data
+
+
+@pytest.mark.parametrize(
+    ("source", "release", "step"),
+    [
+        ("survivor", "4.19", step_keys.INSTALL_USUAL_POD),
+        pytest.param("backup", "4.16", step_keys.SCRIPT, marks=CI),
+    ],
+)
+def test_booting_hosts_with_unknown_keys_are_kept_from_starting_and_stay_untrusted(
+    start, source, release, step
+):
+    cluster, etcdtui, plan = start(source, release)
+    old_cluster = watch_old_cluster(cluster)
+    for name in OLD_HOSTS:
+        cluster.hosts[name].nologin_seconds = 5
+    user = User().at(step, StepState.DONE, lambda: switch_on(cluster, ssh_fault="unknown key"))
+    finished = etcdtui.complete(plan, user)
+    assert not old_cluster and cluster.voting_hosts == ALL_NODES and not finished.incomplete
+    assert (
+        "moved aside before etcd could start" in finished.message and "may have run" not in finished.message
+    )
+    with pytest.raises(HostKeyUnknown):
+        etcdtui.monitor.runner(NODE_2).ssh.run(("true",), timeout=5)
+
+
+@CI
+def test_first_key_stays_pinned_for_whoever_takes_the_run_over(start, simulate):
+    cluster, etcdtui, plan = start()
+    host = cluster.hosts[NODE_2]
+    host.nologin_seconds, old_data = 86400, host.data
+    user = leave_after(step_keys.API_STARTED)
+    etcdtui.run(
+        plan, user.at(step_keys.SCRIPT, StepState.DONE, lambda: switch_on(cluster, [NODE_2], "unknown key"))
+    )
+    host.nologin_seconds, host.key_fingerprint = 0, "SHA256:other"
+    cluster.operators.cannot_list_members = True  # so that the host does not join
+    _, colleague = simulate.start_on(cluster)
+    colleague.wait(60)
+    operations, user = colleague.operations, User()
+    taken_over = operations.resume(operations.take_over(operations.find_foreign_run(), "prod"))
+    colleague.run(taken_over, user.leave_at(GUARD_OFF_KEY, StepState.DONE))
+    assert "The host key of masternode2 has changed" in list_notices(user)[-1] and host.data is old_data
 
 
 def test_hosts_that_come_back_before_the_script_stop_the_run_and_lose_nothing(start):
@@ -304,14 +348,19 @@ def test_status_names_the_old_cluster_and_advises_nothing_against_the_restored_m
 
 
 @CI
-@pytest.mark.parametrize("agrees", [True, False])
-def test_old_cluster_that_ran_while_the_run_was_interrupted_is_stopped_only_on_request(start, agrees):
+@pytest.mark.parametrize(("agrees", "ssh_fault"), [(True, ""), (False, ""), (True, "unknown key")])
+def test_old_cluster_that_ran_while_the_run_was_interrupted_is_stopped_only_on_request(
+    start, agrees, ssh_fault
+):
     cluster, etcdtui, plan = start("backup")
     etcdtui.run(plan, leave_after(step_keys.API_STARTED))
     run_old_cluster(cluster)
     cluster.hosts[NODE_1].etcd.stall = ""
     etcdtui.wait(120)
     assert find_finding(etcdtui, FindingCode.OLD_CLUSTER_RUNS).step.message.startswith("Power off")
+    for name in OLD_HOSTS:
+        cluster.hosts[name].ssh_fault = ssh_fault
+    etcdtui.wait(30)
     user = User()
     if not agrees:
         user.answers(GUARD_OFF_KEY, UserChoice.STOP)

@@ -6,12 +6,14 @@ and move the host's old data, which needs no secret. Everything else waits until
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Final
 
 from etcdtui.errors import EtcdTuiError, HostKeyUnknown
 from etcdtui.procedures.engine.procedure import StepContext, WatchReporter
 from etcdtui.procedures.restore.decision import ControlPlaneNode
 from etcdtui.procedures.restore.off_hosts import get_ssh_runner
+from etcdtui.procedures.restore.returning.host_data import REQUEST_TIMEOUT
 from etcdtui.procedures.restore.returning.record import name_subject
 from etcdtui.remote.runner import Runner, pin_host_key
 
@@ -22,20 +24,28 @@ def pin_first_key(
     context: StepContext, report: WatchReporter, node: ControlPlaneNode, error: EtcdTuiError
 ) -> bool:
     """Record the key if that is why a login failed, and return whether it was."""
-    may_pin = context.get_accepted(FIRST_KEYS_ACCEPTED) and not get_pinned_key(context, node)
+    may_pin = context.get_accepted(FIRST_KEYS_ACCEPTED) and not _get_pinned_key(context, node)
     if not (may_pin and isinstance(error, HostKeyUnknown) and error.is_first_key):
         return False
     report.record(_name_key_subject(node), {"fingerprint": error.fingerprint})
     return True
 
 
-def get_pinned_key(context: StepContext, node: ControlPlaneNode) -> str:
+def _get_pinned_key(context: StepContext, node: ControlPlaneNode) -> str:
     return str(context.get_watched().get(_name_key_subject(node), {}).get("fingerprint", ""))
 
 
 def get_watch_runner(context: StepContext, node: ControlPlaneNode) -> Runner:
-    runner, fingerprint = get_ssh_runner(context, node.host), get_pinned_key(context, node)
+    runner, fingerprint = get_ssh_runner(context, node.host), _get_pinned_key(context, node)
     return pin_host_key(runner, fingerprint) if fingerprint else runner
+
+
+def answers_with_pinned_key(context: StepContext, node: ControlPlaneNode) -> bool:
+    """The view cannot tell, because monitoring does not use that key."""
+    with suppress(EtcdTuiError):
+        if _get_pinned_key(context, node):
+            return get_watch_runner(context, node).run(("true",), timeout=REQUEST_TIMEOUT).ok
+    return False
 
 
 def _name_key_subject(node: ControlPlaneNode) -> str:

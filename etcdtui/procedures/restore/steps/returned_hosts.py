@@ -6,12 +6,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from etcdtui.errors import AuthFailed, EtcdTuiError, HostKeyChanged, HostKeyUnknown, Unreachable
+from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -33,7 +31,7 @@ from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
 from etcdtui.procedures.pod_watch import watch_pods
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.returning.first_key import get_watch_runner
+from etcdtui.procedures.restore.returning.first_key import answers_with_pinned_key, get_watch_runner
 from etcdtui.procedures.restore.returning.host_data import REQUEST_TIMEOUT, HostData, read_host_data
 from etcdtui.procedures.restore.returning.membership import (
     RESTORED_ID_FACT,
@@ -170,25 +168,16 @@ def _read_old_data(context: StepContext, decision: RestoreTargets) -> dict[Contr
     view, found = context.view(), {}
     for node in decision.powered_off_others:
         host = view.find_host(node.host)
-        if host is None or is_claimed(context, decision, node):
+        is_connected = host is not None and is_host_reachable(host) and host.access_method.has_host_access
+        if is_claimed(context, decision, node):
             continue
-        is_connected = is_host_reachable(host) and host.access_method.has_host_access
-        if not (is_connected or _has_unknown_key(host)):
+        is_cleared = node in list_cleared_nodes(decision, context.get_watched())
+        if not is_connected and (is_cleared or not answers_with_pinned_key(context, node)):
             continue
-        try:
-            data = read_host_data(context, get_watch_runner(context, node), decision, node)
-        except (AuthFailed, HostKeyChanged, HostKeyUnknown, Unreachable):
-            if is_connected:
-                raise
-            continue  # the watch names a host whose login fails
+        data = read_host_data(context, get_watch_runner(context, node), decision, node)
         if data.find_old(node.member_directory) or any(old.is_open for old in data.old_directories):
             found[node] = data
     return found
-
-
-def _has_unknown_key(host: HostView) -> bool:
-    """Monitoring does not log in with the key that the run has pinned."""
-    return Fault.HOST_KEY in (host.ssh_fault, host.link.problem and host.link.problem.fault)
 
 
 @precheck(Refusal.CLUSTER_RUNS)
@@ -269,13 +258,13 @@ def _list_awaited(context: StepContext, decision: RestoreTargets) -> list[Contro
     return [
         node
         for node, record in records.items()
-        if node.node in member_names or ((record.moved_to or record.has_old_data) and _is_on(view, node))
+        if node.node in member_names or ((record.moved_to or record.has_old_data) and _is_on(context, node))
     ]
 
 
-def _is_on(view: ClusterView, node: ControlPlaneNode) -> bool:
-    host = view.find_host(node.host)
-    return host is not None and (is_host_reachable(host) or _has_unknown_key(host))
+def _is_on(context: StepContext, node: ControlPlaneNode) -> bool:
+    host = context.view().find_host(node.host)
+    return (host is not None and is_host_reachable(host)) or answers_with_pinned_key(context, node)
 
 
 @deferred
