@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import replace
 from functools import partial
 
-from etcdtui.procedures.engine.events import Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Finished, Notice, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, ManualTask
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.search import by_hand, statements
@@ -135,6 +135,8 @@ class Attendant:
             else:
                 step = self._question.step if self._question else "its start"
                 world.obstacles.append(f"{self._run.request.kind} stops at “{_remove_node_names(step)}”")
+        elif isinstance(event, Notice):
+            world.referee.returns.note_notice(event.message)
         elif isinstance(event, Progress):
             self._wait_message = event.awaiting
         elif isinstance(event, StepChanged):

@@ -170,6 +170,15 @@ def _cut_power(world):
     return restore_power
 
 
+def _on_off_hosts(name, value):
+    def apply(world):
+        hosts = (host for host in world.cluster.hosts.values() if host.power is PowerState.OFF)
+        cures = [_set_fault(host, name, value) for host in hosts]
+        return lambda: [cure() for cure in cures]
+
+    return apply
+
+
 def _revive_members(world):
     for host in world.cluster.hosts.values():
         if host.power is PowerState.OFF:
@@ -602,6 +611,9 @@ EVENTS = {
     "metal3-stops": _bare_metal(lambda world: _set_fault(world.cluster.metal, "is_operator_down", True)),
     "host-objects-deleted": _bare_metal(_delete_dead_host_objects, is_possible=_has_api, disturbs=True),
     "backup-directory-lost": _harmless(mishaps.lose_backup_directory, weight=0),
+    "off-hosts-unknown": _harmless(_on_off_hosts("ssh_fault", "unknown key"), weight=0),
+    "off-hosts-refuse-key": _harmless(_on_off_hosts("ssh_fault", "login"), weight=0),
+    "off-hosts-boot-slowly": _harmless(_on_off_hosts("nologin_seconds", 8.0), weight=0),
     "revisions-pruned": Event(mishaps.prune_revisions, Scope.ONE_HOST, 0),
     "backups-deleted-meanwhile": _harmless(_delete_backups_during_removal, weight=0),
     "member-keeps-restarting": Event(mishaps.keep_member_restarting, Scope.ONE_HOST, 0),

@@ -24,7 +24,7 @@ from tests.search.events import EVENTS, Scope
 from tests.search.focus import find_focus
 from tests.search.scenes import SCENES
 from tests.search.starts import STARTS
-from tests.search.variations import vary_case
+from tests.search.variations import add_login_obstacles, vary_case
 
 _MOMENTS = {Moment.PLANNING: 1, Moment.BEFORE: 7, Moment.QUESTION: 4, Moment.COMMAND: 4, Moment.WAIT: 4}
 _PRESENCES = {
@@ -94,7 +94,7 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
         return vary_case(replace(case, occurrences=_draw_aimed_occurrences(chance, case, aimed)))
     scenes = [s for s in SCENES if s.start in starts and all(o.event in events for o in s.occurrences)]
     if scenes and share > 1 - SCENE_SHARE:
-        return draw_scene_case(seed, chance.choice(scenes))
+        return add_login_obstacles(draw_scene_case(seed, chance.choice(scenes)))
     occurrences = []
     for _ in range(chance.randint(1, 4)):
         event = draw_weighted(

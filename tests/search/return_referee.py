@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from tests.search import statements, truth
+from tests.search import statements
 from tests.search.properties import Property
 from tests.sim.files import DATA
 
 REACTION_SECONDS = 30.0  # a connection times out, and the other hosts confirm the lock
+_REFUSED_LOGINS = ("login", "host key")  # nothing can be moved there, so the user must be told
 
 
 class ReturnReferee:
@@ -15,13 +16,18 @@ class ReturnReferee:
     def __init__(self, world, fail):
         self._world, self._cluster, self._fail = world, world.cluster, fail
         self._run = self._process = None  # while a run is attended
+        self._notice = ""  # the one on the screen
         self._restored_runs, self._unobserved_runs = set(), set()
         self._reachable_since = {}  # by host: since when the attended run could have acted there
+        self._refusing_hosts = set()
         self._used_data = set()  # on which an old member has run since the script
         self._old_quorums = {}  # by run: when the old cluster first served, and on which hosts
 
     def begin(self, run):
         self._run, self._process, self._reachable_since = run, self._world.etcdtui.runtime, {}
+
+    def note_notice(self, message):
+        self._notice = message
 
     def note_script(self, run):
         self._restored_runs.add(run)
@@ -33,12 +39,20 @@ class ReturnReferee:
         is_attended = self._process is not None and not self._process.is_killed
         for name in run.vouched_hosts & cluster.hosts.keys():
             host = cluster.hosts[name]
+            is_refused = host.ssh_fault in _REFUSED_LOGINS
+            if is_refused != (name in self._refusing_hosts):  # that changes what the run has to do
+                self._refusing_hosts ^= {name}
+                self._reachable_since.pop(name, None)
             if is_attended and self._can_act(run, host):
                 self._reachable_since.setdefault(name, cluster.now)
             else:
                 self._reachable_since.pop(name, None)
             if self._had_time(name) and self._could_start_old_member(run, host):
-                self._fail(Property.WATCHED, "left an old member able to start on a host within reach", name)
+                if not is_refused:
+                    summary = "left an old member able to start on a host within reach"
+                    self._fail(Property.WATCHED, summary, name)
+                elif f"{name} is on" not in self._notice:
+                    self._fail(Property.WATCHED, "did not name a host that refuses the login", name)
             if self._runs_old_data(run, host):
                 self._used_data.add(host.etcd.data)
         for quorum in cluster.etcd.quorums:
@@ -76,7 +90,9 @@ class ReturnReferee:
     def _can_act(self, run, host):
         locks = {other.lock.run for other in self._cluster.hosts.values() if other.lock}
         is_displaced = not locks <= run.own_run_ids
-        return truth.is_reachable(host) and host.hostname == host.name and not is_displaced
+        answers = host.is_on and host.ssh_fault not in ("silent", "refused")
+        drops_commands = host.lost_requests or host.lost_responses
+        return answers and not drops_commands and host.hostname == host.name and not is_displaced
 
     def _had_time(self, name):
         return self._cluster.now - self._reachable_since.get(name, self._cluster.now) > REACTION_SECONDS

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from dataclasses import replace
 
-from tests.search.case import Occurrence, Past, Trait, Update
+from tests.search.case import Moment, Occurrence, Past, Trait, Update
 from tests.search.starts import STARTS
 
 OTHER_RELEASE_SHARE = 0.5
@@ -22,12 +22,13 @@ _HAZARDS = {
     Trait.STRICT_GUARD: 1,
     Occurrence("promotion-delayed", position="remove", seconds=1200): 1,
 }
+_LOGIN_OBSTACLE_SHARES = {"off-hosts-refuse-key": 0.1, "off-hosts-unknown": 0.5, "off-hosts-boot-slowly": 0.5}
 _WITHOUT_NEW_FAULT = ("replace-half", "replace-unreachable", "replace-restored", "replace-surplus")
 
 
 def vary_case(case):
     """Return the case on another cluster. Its seed decides, and leaves the rest of the case as it was."""
-    case = _draw_past(case)
+    case = add_login_obstacles(_draw_past(case))
     start, chance = STARTS[case.start], random.Random(f"variation {case.seed}")
     if case.start.startswith(("restore", "undo", "enter")) and chance.random() < SLOW_LINK_SHARE:
         return replace(case, traits=(*case.traits, Trait.SLOW_LINK))
@@ -55,6 +56,17 @@ def vary_case(case):
     if Trait.GROWN in traits and size == 3:
         size = chance.choice((4, 5))
     return _add_hazard(replace(case, release=release, size=size, traits=case.traits + traits))
+
+
+def add_login_obstacles(case):
+    """Make it harder to log in to the hosts that return during a restore."""
+    has_return = any(occurrence.event == "members-return" for occurrence in case.occurrences)
+    if not has_return or not case.start.startswith(("restore", "undo", "enter")):
+        return case
+    chance = random.Random(f"logins {case.seed}")
+    events = [event for event, share in _LOGIN_OBSTACLE_SHARES.items() if chance.random() < share]
+    obstacles = (Occurrence(event, moment=Moment.PLANNING) for event in events)
+    return replace(case, occurrences=(*case.occurrences, *obstacles))
 
 
 def _draw_past(case):
