@@ -17,6 +17,7 @@ from etcdtui.model.cluster.health import (
     advise_on_api_access,
 )
 from etcdtui.model.cluster.nodes import join_nodes
+from etcdtui.model.cluster.operators.needed_restarts import count_restarts_without_quorum
 from etcdtui.model.cluster.partial_evidence import is_quorum_in_doubt
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
@@ -44,6 +45,8 @@ from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.quorum_step import choose_quorum_step
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.failures import NO_RESPONSE_FAULTS
+
+_ROLLOUT_OUTAGE_NOTE = "the rollout will interrupt quorum for a few minutes at each restart"
 
 
 def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -161,7 +164,9 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             FindingCode.NO_TOLERANCE,
             "tolerance",
             Severity.WARNING,
-            "One more failure will lose quorum.",
+            f"{_ROLLOUT_OUTAGE_NOTE.capitalize()}."
+            if count_restarts_without_quorum(view, health)
+            else "One more failure will lose quorum.",
             make_rows("Members", health.summary),
             caution=f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
             effect_of=tuple(causes),
@@ -185,6 +190,8 @@ def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[
     tolerance_note = (
         f"{_format_failure_count(tolerance)} tolerated" if tolerance else "one failure loses quorum"
     )
+    if count_restarts_without_quorum(view, health):
+        tolerance_note = _ROLLOUT_OUTAGE_NOTE
     member_count = text.format_count(sum(not row.member.learner for row in health.members), "member")
     node_count = health.expected_members or len(join_nodes(view))
     summary = f"{member_count} for {node_count} control plane nodes"

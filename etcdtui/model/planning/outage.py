@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.operators.needed_restarts import count_restarts_without_quorum
 from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE  # noqa: F401
@@ -45,7 +46,7 @@ def describe_outage(outage: Outage | Unknown | None) -> str:
 
 def estimate_rollout_outage(view: ClusterView, *, may_regain_quorum: bool) -> Outage | Unknown | None:
     """Return the outage from a rollout that has reached voters which quorum needs, whatever a plan does."""
-    health, operator = assess_cluster(view).health, view.platform.seen_etcd_operator
+    health = assess_cluster(view).health
     has_operator = view.last_platform.has_etcd_operator
     if has_operator is False or not (view.api_configured or shows_etcd_operator(view)):
         return None
@@ -57,12 +58,8 @@ def estimate_rollout_outage(view: ClusterView, *, may_regain_quorum: bool) -> Ou
         return None
     if isinstance(status := view.platform.etcd_operator, Unknown):
         return status
-    voting_names = {row.member.name for row in health.members if row.is_voting}
-    next_nodes = {operator.installing_node} if operator.installing_node else set(operator.nodes_behind)
-    if not next_nodes or not next_nodes <= voting_names:
-        return None
-    count = max(1, len(voting_names.intersection(operator.nodes_behind)))
-    return Outage(count * RESTART_OUTAGE_SECONDS, "in all, during the open rollout")
+    count = count_restarts_without_quorum(view, health)
+    return Outage(count * RESTART_OUTAGE_SECONDS, "in all, during the open rollout") if count else None
 
 
 def estimate_race_outage(view: ClusterView) -> Outage | Unknown | None:

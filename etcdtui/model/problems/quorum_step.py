@@ -102,6 +102,8 @@ def _choose_cure(view: ClusterView, health: ClusterHealth, problems: Sequence[No
         step.problem, Trait.CERTIFICATE
     )
     instruction = step.message if names_node else Advice(f"{step.node}:", step.message)
+    if step.kind is NextStepKind.WAIT:  # there is nothing to repair, and no reason to think of a restore
+        return replace(step, message=instruction, fallback=None)
     key = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
     message = view.hints.choose_wording(
         Advice(punctuate(instruction), cite_hint("Restoring", key, " comes last.")),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.operators.needed_restarts import count_restarts_without_quorum
 from etcdtui.model.cluster.unread_sources import find_running_lock
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import get_seen
@@ -16,6 +17,6 @@ def describe_backup_delay(view: ClusterView, health: ClusterHealth) -> str:
         return "once quorum is back"
     if not any(row.is_voting for row in health.members):  # An alarm blocks writes, but not snapshots.
         return "as soon as a member is healthy"
-    if get_seen(view.platform.progressing_operators, ()):
+    if get_seen(view.platform.progressing_operators, ()) or count_restarts_without_quorum(view, health):
         return "once the rollout has finished"
     return ""
