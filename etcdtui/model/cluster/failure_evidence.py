@@ -5,6 +5,7 @@ A removal needs two sources that say so and none that contradicts.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -17,13 +18,16 @@ from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.failures import Fault
-from etcdtui.model.sources.unknown import Unknown
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import join_with_and
 
-# The operator caches the members' health for a minute, and has been seen to take 100 s.
-MAX_OPERATOR_LAG_SECONDS = 180.0
+# The operator caches the members' health for a minute, and has been seen to take 100 s. If it ran on the lost
+# host, its pod first tolerates that for 120 s, and the next one waits 137 s for the lease.
+MAX_OPERATOR_LAG_SECONDS = 420.0
+MAX_KUBELET_LAG_SECONDS = 180.0  # until a silent node, or a pod whose probe fails, is no longer Ready
 OPERATOR_LAG_REASON = (
-    "the etcd operator has not noticed the failure. That usually takes up to two minutes, so try again then"
+    "OpenShift has not noticed the failure. That takes up to two minutes, "
+    "or seven if the etcd operator ran on that host"
 )
 _ALIVE_STATES = frozenset(
     {
@@ -157,8 +161,9 @@ def _collect_ssh_evidence(view: ClusterView, row: MemberHealth) -> list[FailureE
 
 def _collect_api_evidence(view: ClusterView, target: Member) -> list[FailureEvidence]:
     facts = view.platform
+    is_recent = _measure_failure_age(view, target) < MAX_KUBELET_LAG_SECONDS
     # If another member now has this name, its node and pod say nothing about this one.
-    by_node = _collect_node_evidence(facts, target.name) if view.is_name_owner(target) else []
+    by_node = _collect_node_evidence(facts, target.name, is_recent) if view.is_name_owner(target) else []
     return [*_collect_operator_evidence(view, facts, target), *by_node]
 
 
@@ -174,12 +179,18 @@ def _collect_operator_evidence(
     if target.learner and target.started:
         return []  # only a voter is sure to be named when it fails
     description = f"the etcd operator says “{report.message}” and does not name it"
+    age, renewed_at = _measure_failure_age(view, target), get_seen(facts.lease_renewed, None)
+    has_been_away = renewed_at is not None and view.now - renewed_at > age
+    may_lag = age < MAX_OPERATOR_LAG_SECONDS or has_been_away
+    return [FailureEvidence("the etcd operator", False, description, may_lag)]
+
+
+def _measure_failure_age(view: ClusterView, target: Member) -> float:
     row = assess_cluster_health(view).find_member(target.id)
-    is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS
-    return [FailureEvidence("the etcd operator", False, description, may_lag=is_recent)]
+    return math.inf if row is None or row.since is None else view.now - row.since
 
 
-def _collect_node_evidence(facts: PlatformFacts, name: str) -> list[FailureEvidence]:
+def _collect_node_evidence(facts: PlatformFacts, name: str, is_recent: bool) -> list[FailureEvidence]:
     """Return what the node's readiness and its etcd pod say about whether the member is down."""
     node = facts.find_node(name)
     if not name or isinstance(node, Unknown) or facts.nodes == ():  # a hosted control plane has no nodes here
@@ -199,7 +210,9 @@ def _collect_node_evidence(facts: PlatformFacts, name: str) -> list[FailureEvide
         return [FailureEvidence("the kubelet", True, f"its pod is {count} ready, {pod.waiting}")]
     if not pod.containers or pod.ready < pod.containers:
         return [FailureEvidence("the kubelet", True, f"its pod is {count} ready")]
-    return [FailureEvidence("the kubelet", False, f"its pod is {count} ready on a node that is Ready")]
+    return [
+        FailureEvidence("the kubelet", False, f"its pod is {count} ready on a node that is Ready", is_recent)
+    ]
 
 
 def find_foreign_hostname(view: ClusterView, row: MemberHealth) -> str:
