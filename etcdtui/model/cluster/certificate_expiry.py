@@ -13,6 +13,8 @@ from etcdtui.model.sources.unknown import get_seen
 CERTIFICATE_WARNING_DAYS = 180
 # The thresholds of OpenShift's etcdSignerCAExpiration alerts.
 SIGNER_WARNING_DAYS, SIGNER_CRITICAL_DAYS = 730, 365
+_SIGNER_ROTATION_DAYS = 365  # what is left of five years after 80 %
+_FIRST_ROTATING_RELEASE = (4, 17)
 CERTIFICATE_KINDS = ("serving", "serving-metrics", "peer")  # as they appear in the secret names
 
 
@@ -56,11 +58,21 @@ def find_expiring_certificates(facts: HostFacts, node: str, now: float) -> dict[
     return by_secret_name
 
 
-def advise_signer_rotation(platform: PlatformFacts) -> str:
-    """Return the advice for a signer certificate that is about to expire."""
+def predict_signer_rotation(platform: PlatformFacts, expires_at: float, now: float) -> float | None:
+    """Return by when the operator will rotate a signer, or None if it will not or should have done so."""
+    rotates_at = expires_at - _SIGNER_ROTATION_DAYS * 86400
+    return rotates_at if _get_release(platform) >= _FIRST_ROTATING_RELEASE and now < rotates_at else None
+
+
+def _get_release(platform: PlatformFacts) -> tuple[int, ...]:
     version = get_seen(platform.version, None)
-    release = version.release if version else ()
-    if release >= (4, 17):
+    return version.release if version else ()
+
+
+def advise_signer_rotation(platform: PlatformFacts) -> str:
+    """Return the advice for a signer certificate that the operator will not rotate in time."""
+    release = _get_release(platform)
+    if release >= _FIRST_ROTATING_RELEASE:
         return Advice(
             "The operator has not rotated it yet. See:", ShellCommand("oc describe clusteroperator etcd")
         )

@@ -17,6 +17,7 @@ from etcdtui.model.cluster.certificate_expiry import (
     advise_signer_rotation,
     find_overdue_certificates,
     is_due_for_renewal,
+    predict_signer_rotation,
 )
 from etcdtui.model.cluster.health import (
     ClusterHealth,
@@ -324,14 +325,19 @@ def check_signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
         else:
             impact = "etcd's metrics are unavailable"
         critical = seconds_left < SIGNER_CRITICAL_DAYS * 86400
+        severity = Severity.CRITICAL if critical else Severity.WARNING
+        advice = advise_signer_rotation(view.last_platform)
+        if rotates_at := predict_signer_rotation(view.last_platform, expires_at, view.now):
+            severity, day = Severity.ADVICE, datetime.fromtimestamp(rotates_at, UTC)
+            advice = f"The operator will rotate it by {day:%Y-%m-%d}. Nothing is needed until then."
         yield Finding(
             FindingCode.SIGNER_EXPIRES,
             f"signer-{name}",
-            Severity.CRITICAL if critical else Severity.WARNING,
+            severity,
             f"The CA {name} {when}.",
             make_rows("Risk", f"From {datetime.fromtimestamp(expires_at, UTC):%Y-%m-%d} on, {impact}.")
             + make_rows("Note", "No certificate is valid for longer than its CA."),
-            make_manual_step(advise_signer_rotation(view.last_platform)),
+            make_manual_step(advice),
             alert=Alert.SIGNER_CRITICAL if critical else Alert.SIGNER_WARNING,
         )
 

@@ -530,6 +530,15 @@ def test_advice_for_an_expiring_signer_depends_on_the_openshift_release():
     assert len({get_finding(view, "signer").next_step for view in views}) == 3
 
 
+@pytest.mark.parametrize(
+    ("days", "severity"), [(700, Severity.ADVICE), (366, Severity.ADVICE), (364, Severity.CRITICAL)]
+)
+def test_signer_needs_nothing_until_the_operator_should_have_rotated_it(days, severity):
+    finding = get_finding(with_certificates(days, days, "4.17.0"), "signer")
+    assert finding.severity is severity
+    assert ("Nothing is needed" in finding.next_step) is (severity is Severity.ADVICE)
+
+
 def test_member_certificate_is_reported_half_a_year_before_it_expires():
     assert not list_codes(with_certificates(signer_days=1500, peer_days=210), *CERTIFICATE_CODES)
     assert (
