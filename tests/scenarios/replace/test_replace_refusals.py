@@ -218,7 +218,9 @@ def test_live_tests_retry_planning_on_stale_data_but_not_on_other_refusals(simul
     [
         (87, False, Refusal.OPERATOR_LAGGING),
         (600, False, Refusal.MEMBER_ALIVE),
-        (87, True, Refusal.MEMBER_ALIVE),
+        (250, False, Refusal.OPERATOR_LAGGING),
+        (45, True, Refusal.OPERATOR_LAGGING),
+        (200, True, Refusal.MEMBER_ALIVE),
     ],
 )
 def test_member_that_the_operator_reports_as_available_is_kept_and_waiting_is_advised_only_for_a_lag(
@@ -235,6 +237,16 @@ def test_member_that_the_operator_reports_as_available_is_kept_and_waiting_is_ad
     if code is Refusal.MEMBER_ALIVE:
         assert refusal.message.startswith("Cannot remove masternode3: the etcd operator says")
         assert "The sources disagree: its etcd " in refusal.hint and "operator says" not in refusal.hint
+
+
+def test_operator_that_has_not_renewed_its_lease_since_the_failure_is_only_late(simulate):
+    cluster, etcdtui = simulate(planned(GONE))
+    renewed_at = cluster.now - 3600
+    etcdtui.wait(600)
+    distort_views(
+        etcdtui, lambda view: with_facts(view, member_report=ALL_AVAILABLE, lease_renewed=renewed_at)
+    )
+    assert get_refusal(etcdtui).code is Refusal.OPERATOR_LAGGING
 
 
 # -- During the run
@@ -274,7 +286,7 @@ CHANGES_AFTER_PLANNING = {
         replace(ATTEMPT, host=NODE_2, connected=True, health=HealthResponse(200))
     ),
     "but the etcd operator says": lambda cluster, etcdtui: (
-        etcdtui.wait(200),
+        etcdtui.wait(440),
         distort_views(etcdtui, lambda view: with_facts(view, member_report=ALL_AVAILABLE)),
     ),
     "Only one source says so": probe_only(ATTEMPT),
