@@ -31,6 +31,7 @@ def require_other_api_server(situation: Situation) -> Iterator[Obstacle]:
     operator = get_seen(view.platform.find_operator("kube-apiserver"), None)
     hint = Advice("To see why, run:", _LIST_PODS)
     has_own_failed = situation.target is not None and is_api_server_ready(view, situation.target) is False
+    was_probed = any(row.member.id in view.probes for row in situation.voters)
     if failed and not ready and not has_own_failed:
         reason = f"{name} has the last working API server: none is ready on {join_labels(failed)}"
         if unchecked := [row for row in peers if row not in failed]:
@@ -44,8 +45,10 @@ def require_other_api_server(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle.from_warning(Refusal.LAST_API_SERVER, reason, hint)
     elif not ready and operator is not None and operator.is_failing:
         reason = "the kube-apiserver operator reports a fault, so other API servers may be down"
-        yield Obstacle.from_warning(Refusal.LAST_API_SERVER, reason, hint)
-    elif not ready and peers and any(row.member.id in view.probes for row in situation.voters):
+        hint = Advice("Make the hosts reachable by SSH, so that theirs can be checked.", hint)
+        kind = ObstacleKind.FAULT if was_probed else ObstacleKind.WARNING  # a probe may find one that works
+        yield Obstacle(Refusal.LAST_API_SERVER, reason, hint, kind=kind)
+    elif not ready and peers and was_probed:
         reason = f"the API server was not checked on {join_labels(peers)}"
         hint = Advice("To check it, run:", _LIST_PODS)
         yield Obstacle(Refusal.LAST_API_SERVER, reason, hint, kind=ObstacleKind.UNCHECKED)

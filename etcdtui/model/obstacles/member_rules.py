@@ -18,6 +18,7 @@ from etcdtui.model.diagnosis.exit_rules import measure_probation
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.postponement_rules import is_renewal_urgent
 from etcdtui.model.obstacles.situation import Situation
 from etcdtui.model.obstacles.votes import describe_states, find_imminent_failure
 from etcdtui.model.sources.unknown import Unknown, UnknownReason
@@ -87,23 +88,22 @@ def warn_of_slow_peers(situation: Situation) -> Iterator[Obstacle]:
             yield Obstacle.from_warning(Refusal.MEMBER_UNHEALTHY, reason)
 
 
-def warn_of_weakened_peers(situation: Situation) -> Iterator[Obstacle]:
-    """Quorum will depend on these members, which show the first signs of a failure."""
+def require_lasting_peers(situation: Situation) -> Iterator[Obstacle]:
+    """Quorum will depend on these members for as long as a repair takes, and their hosts get more pods."""
     view = situation.view
     for row in situation.peers:
         if not row.is_voting or find_imminent_failure(view, row):
             continue  # other rules refuse
-        hint = cite_hint("If you can wait, diagnose it first", situation.diagnosis_hint)
         for report in diagnose_all_members(view).get(row.member.id, ()):
-            if report and has_trait(report.cause, Trait.EARLY_WARNING):
+            if report is None or not has_trait(report.cause, Trait.EARLY_WARNING):
+                continue
+            is_expiring = has_trait(report.cause, Trait.CERTIFICATE) and is_renewal_urgent(row.host, view.now)
+            if is_expiring or report.cause is Cause.DISK_ALMOST_FULL:
+                hint = cite_hint("Deal with that first", situation.diagnosis_hint)
+                yield Obstacle(Refusal.MEMBER_UNHEALTHY, report.summary, hint, (row.member.id,))
+            else:
+                hint = cite_hint("If you can wait, diagnose it first", situation.diagnosis_hint)
                 yield Obstacle.from_warning(Refusal.MEMBER_UNHEALTHY, report.summary, hint)
-
-
-def warn_of_learners(situation: Situation) -> Iterator[Obstacle]:
-    for row in situation.other_learners:
-        if row.member.started:
-            reason = f"{row.member.label} is a learner, so a membership change is in progress"
-            yield Obstacle.from_warning(Refusal.STATE_CHANGED, reason)
 
 
 def require_health_apart_from_nospace(situation: Situation) -> Iterator[Obstacle]:
@@ -192,10 +192,6 @@ def require_no_attached_learner(situation: Situation) -> Iterator[Obstacle]:
     )
 
 
-def require_started_learners(situation: Situation) -> Iterator[Obstacle]:
-    return _report_states(situation, (row for row in situation.other_learners if not row.member.started))
-
-
 def require_peers_caught_up(situation: Situation) -> Iterator[Obstacle]:
     return _report_lag(situation.peers)
 
@@ -238,6 +234,20 @@ def warn_of_unrestartable_peers(situation: Situation) -> Iterator[Obstacle]:
     return (replace(obstacle, kind=ObstacleKind.WARNING) for obstacle in require_restartable_peers(situation))
 
 
+def accept_unrestartable_peers(situation: Situation) -> Iterator[Obstacle]:
+    """The warning orders the next steps, and the phrase keeps a plan from just going on."""
+    for row in situation.peers:
+        for obstacle in require_restartable_peers(situation):
+            if row.member.id in obstacle.member_ids:
+                yield _make_risk(obstacle, row)
+
+
+def _make_risk(obstacle: Obstacle, row: MemberHealth) -> Obstacle:
+    name = row.member.label
+    acceptance = Acceptance(f"Accept that {name} may fail", f"{name} may fail", name)
+    return replace(obstacle, code=Refusal.QUORUM_AT_RISK, kind=ObstacleKind.RISK, acceptance=acceptance)
+
+
 def accept_failing_peers(situation: Situation) -> Iterator[Obstacle]:
     """A cure must stay possible beside a member whose own fault cannot be cured first."""
     return _accept_imminent_failures(situation, situation.peers)
@@ -249,15 +259,8 @@ def accept_failing_target(situation: Situation) -> Iterator[Obstacle]:
 
 def _accept_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:
     for row in rows:
-        name = row.member.label
-        acceptance = Acceptance(f"Accept that {name} may fail", f"{name} may fail", name)
         for obstacle in _report_doubtful_votes(situation, [row]):
-            if obstacle.kind is ObstacleKind.UNCHECKED:
-                yield obstacle
-            else:
-                yield replace(
-                    obstacle, code=Refusal.QUORUM_AT_RISK, kind=ObstacleKind.RISK, acceptance=acceptance
-                )
+            yield obstacle if obstacle.kind is ObstacleKind.UNCHECKED else _make_risk(obstacle, row)
 
 
 def _report_doubtful_votes(situation: Situation, rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:

@@ -87,6 +87,19 @@ def warn_of_silent_operator(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle.from_warning(Refusal.OPERATOR_LAGGING, f"{renewal}, so its status may be outdated")
 
 
+def require_no_cluster_update(situation: Situation) -> Iterator[Obstacle]:
+    """A reboot may be the cure for a node at which the update is stuck, so that only warns."""
+    version, node = get_seen(situation.view.platform.version, None), situation.node.api_node
+    if version and version.updating:
+        update = f"OpenShift is being updated to {sanitize(version.version, 40)}"
+        reason = f"{update}, so operators will restart etcd and reboot nodes"
+        if node is not None and node.update:
+            yield Obstacle.from_warning(Refusal.UPDATE_RUNNING, reason)
+        else:
+            hint = Advice("Wait until it has finished. To follow it, run:", ShellCommand("oc adm upgrade"))
+            yield Obstacle(Refusal.UPDATE_RUNNING, reason, hint)
+
+
 def warn_of_later_updates(situation: Situation) -> Iterator[Obstacle]:
     """None of these restarts a member now."""
     facts = situation.view.platform
@@ -97,10 +110,6 @@ def warn_of_later_updates(situation: Situation) -> Iterator[Obstacle]:
             yield Obstacle.from_warning(Refusal.UPDATE_RUNNING, reason, "Keep it paused.")
         elif pool.degraded:
             yield Obstacle.from_warning(Refusal.UPDATE_RUNNING, f"the {name} is degraded")
-    if (version := get_seen(facts.version, None)) and version.updating:
-        update = f"OpenShift is being updated to {sanitize(version.version, 40)}"
-        reason = f"{update}, so operators will restart etcd and reboot nodes"
-        yield Obstacle.from_warning(Refusal.UPDATE_RUNNING, reason)
     progressing = (operator.name for operator in facts.seen_operators if operator.progressing)
     if names := [sanitize(name, 60) for name in progressing if name not in RESTARTING_OPERATORS]:
         reason = f"other operators are rolling out: {join_with_and(names[:MAX_NAMED_OPERATORS])}"

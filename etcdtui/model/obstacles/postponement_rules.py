@@ -13,6 +13,7 @@ from etcdtui.advice_text import Advice
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.control_plane_size import list_vacant_nodes
 from etcdtui.model.cluster.measurements.quota import QUOTA_WARNING_FRACTION
+from etcdtui.model.cluster.view import HostView
 from etcdtui.model.obstacles.obstacle import Obstacle
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.obstacles.situation import Situation
@@ -38,16 +39,17 @@ def postpone_defragmentation(situation: Situation) -> Iterator[Obstacle]:
 
 
 def postpone_renewal(situation: Situation) -> Iterator[Obstacle]:
+    if not is_renewal_urgent(situation.node.host, situation.now):
+        yield from _postpone(situation)
+
+
+def is_renewal_urgent(host: HostView | None, now: float) -> bool:
     """etcd works without its certificate for metrics, so that one is never urgent."""
-    host = situation.node.host
     facts = host.facts.value if host else None
-    is_urgent = any(
-        certificate.signer_secret == "etcd-signer"
-        and certificate.not_after - situation.now < URGENT_RENEWAL_SECONDS
+    return any(
+        certificate.signer_secret == "etcd-signer" and certificate.not_after - now < URGENT_RENEWAL_SECONDS
         for certificate in (facts.certificates if facts else ())
     )
-    if not is_urgent:
-        yield from _postpone(situation)
 
 
 def _postpone(situation: Situation) -> Iterator[Obstacle]:

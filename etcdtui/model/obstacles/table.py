@@ -19,6 +19,7 @@ from etcdtui.model.obstacles.manifest_rules import require_no_manifest_copy
 from etcdtui.model.obstacles.member_rules import (
     accept_failing_peers,
     accept_failing_target,
+    accept_unrestartable_peers,
     require_current_member_list,
     require_dependable_peers,
     require_dependable_target,
@@ -27,6 +28,7 @@ from etcdtui.model.obstacles.member_rules import (
     require_healthy_peers,
     require_healthy_target,
     require_known_members,
+    require_lasting_peers,
     require_no_attached_learner,
     require_no_defragmentation,
     require_no_learner,
@@ -34,15 +36,12 @@ from etcdtui.model.obstacles.member_rules import (
     require_restartable_peers,
     require_running_target,
     require_spare_vote_beside_detached,
-    require_started_learners,
     require_target_caught_up,
     require_voting_members,
     require_voting_peers,
-    warn_of_learners,
     warn_of_slow_peers,
     warn_of_unhealthy_voters,
     warn_of_unrestartable_peers,
-    warn_of_weakened_peers,
 )
 from etcdtui.model.obstacles.membership_rules import (
     require_earlier_marks_removed,
@@ -58,6 +57,7 @@ from etcdtui.model.obstacles.membership_rules import (
 from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind, RemovalFacts
 from etcdtui.model.obstacles.platform_rules import (
     require_api_read,
+    require_no_cluster_update,
     require_no_external_manager,
     require_no_restore_pod,
     require_quorum_guard,
@@ -183,12 +183,11 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_healthy_peers,
         require_dependable_peers,
         require_peers_caught_up,
-        require_started_learners,
+        require_no_learner,
         require_running_target,
         require_no_missing_member,
         require_other_api_server,
-        warn_of_weakened_peers,
-        warn_of_learners,
+        require_lasting_peers,
         warn_of_slow_peers,
         require_agreed_leader,
         require_invariants,
@@ -196,6 +195,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_api_read,
         refuse_restarts(_ANY_RESTART | Restart.OTHER_ROLLOUT, is_other_node),
         warn_of_restarts(_UPDATE_OR_DELETION, is_target),
+        require_no_cluster_update,
         warn_of_later_updates,
         require_quorum_guard,
         warn_of_silent_operator,
@@ -254,7 +254,13 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.RETIRE: (require_minimum_without_target,),
     # Removing a member that has failed costs no vote, and can only lower the number that is needed.
     Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
-    Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, warn_of_unrestartable_peers, *_ROLLOUT_RISKS),
+    Action.REPLACE: (
+        *_REMOVAL,
+        warn_of_alarms_for_operator,
+        warn_of_unrestartable_peers,
+        accept_unrestartable_peers,
+        *_ROLLOUT_RISKS,
+    ),
     Action.ADD_NODE: (*_ADDITION_BY_OPERATOR, require_no_manifest_copy),
     Action.EXCHANGE: (
         *_EXCHANGE,

@@ -66,8 +66,8 @@ def test_api_servers_that_cannot_be_inspected_are_named(simulate, is_degraded):
     if is_degraded:
         cluster.operators.other_conditions["kube-apiserver"] = "Degraded"
     verdict = ask(etcdtui, 0xA2)
-    (warning,) = (warning for warning in verdict.warnings if warning.code is Refusal.LAST_API_SERVER)
-    assert verdict.allowed and ("operator reports" in warning.reason) == is_degraded
+    (obstacle,) = (obstacle for obstacle in verdict.obstacles if obstacle.code is Refusal.LAST_API_SERVER)
+    assert (not verdict.allowed, "operator reports" in obstacle.reason) == (is_degraded, is_degraded)
     etcdtui.take_backup()
     assert all("API server" in etcdtui.user.messages[key] for key in ("answer", "verdict"))
 

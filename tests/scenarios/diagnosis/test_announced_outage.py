@@ -21,4 +21,4 @@ def test_status_expects_the_outage_of_a_rollout_without_a_spare_vote_and_then_on
     assert "the rollout will interrupt quorum" in before and "back up now" not in before
     cluster.advance_until(lambda: not cluster.etcd.quorum)
     first_step = run_command(cluster, etcdtui.directory, "status --json").json["next_steps"][0]
-    assert first_step["kind"] == "wait" and "restor" not in str(first_step).lower()
+    assert first_step["action"] == "wait" and "restor" not in str(first_step).lower()

@@ -9,6 +9,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.planning.node_maintenance import check_take_down
 from etcdtui.model.planning.restore_advice import RestoreNeed, advise_restore
@@ -104,15 +105,13 @@ def test_crashes_still_count_in_a_new_process_after_etcd_has_got_a_new_start(sim
     assert ask(etcdtui, f"maintenance {NODE_2}").exit_code == 0
 
 
-def test_node_check_warns_of_another_members_almost_full_disk(simulate):
+def test_almost_full_disk_keeps_the_other_nodes_up_until_it_is_repaired(simulate):
     cluster, etcdtui = simulate()
     etcdtui.take_backup()
     inject(cluster, "disk almost full", NODE_3)
     view = observe_for_take_down(etcdtui.monitor)
-    for member_id, is_warned in ((0xA2, True), (0xA3, False)):
-        verdict = check_take_down(view, member_id)
-        assert verdict.allowed
-        assert any(warning.code is Refusal.MEMBER_UNHEALTHY for warning in verdict.warnings) is is_warned
+    (blocker,) = check_take_down(view, 0xA2).blockers
+    assert blocker.next_step.problem == Cause.DISK_ALMOST_FULL and check_take_down(view, 0xA3).allowed
 
 
 @pytest.mark.parametrize("command", ["restore --dry-run", "verify last"])

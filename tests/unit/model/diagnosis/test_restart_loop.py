@@ -280,6 +280,15 @@ def test_recent_crash_refuses_what_spends_a_vote_and_a_cure_needs_a_phrase(actio
     assert [obstacle.kind for obstacle in obstacles if "crashed" in obstacle.reason] == kinds
 
 
+def test_replacement_beside_a_member_that_cannot_be_restarted_needs_a_phrase():
+    probe = make_probe(restarts=0)
+    view = make_healthy_view().add_probe(
+        0xA3, replace(probe, own_host=replace(probe.own_host, kubelet="inactive"))
+    )
+    obstacles = list_obstacles(view, Action.REPLACE, find_member_node(view, 0xA2))
+    assert [item.acceptance.phrase for item in obstacles if item.acceptance] == ["masternode3 may fail"]
+
+
 def test_slow_loop_does_not_hide_a_stopped_kubelet():
     probe = make_probe(run=300, exit_code=2)
     probe = replace(probe, own_host=replace(probe.own_host, kubelet="inactive"))

@@ -30,6 +30,7 @@ from etcdtui.model.findings.all_rules import collect_findings, merge_effects
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.membership.members import DiskMetrics, MemberList, Timing
+from etcdtui.model.planning.node_maintenance import check_take_down
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.readings import Reading
 from tests.support.clusters.finding_helpers import (
@@ -537,6 +538,13 @@ def test_signer_needs_nothing_until_the_operator_should_have_rotated_it(days, se
     finding = get_finding(with_certificates(days, days, "4.17.0"), "signer")
     assert finding.severity is severity
     assert ("Nothing is needed" in finding.next_step) is (severity is Severity.ADVICE)
+
+
+@pytest.mark.parametrize(("days", "is_refused"), [(6, True), (8, False)])
+def test_peer_certificate_that_may_expire_during_a_repair_keeps_the_node_up(days, is_refused):
+    verdict = check_take_down(with_certificates(1500, days), 0xA2)
+    obstacles = [obstacle for obstacle in verdict.obstacles if "certificate" in obstacle.reason]
+    assert {obstacle.is_blocking for obstacle in obstacles} == {is_refused}
 
 
 def test_member_certificate_is_reported_half_a_year_before_it_expires():

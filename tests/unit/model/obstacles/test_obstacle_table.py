@@ -50,7 +50,6 @@ OTHER_PURPOSES = {
         "describe_other_unhealthy_members",
         "_describe_members",
         "format_reboot_answer",
-        "estimate_rollout_outage",
     },
     "check a result": {"_check_cluster_healthy", "list_silent_sources", "list_expected_members"},
 }

@@ -290,7 +290,7 @@ class TestTakeDownCheck:
         verdict = check_take_down(with_endpoint(3, slow), NODE2_ID)
         assert verdict.allowed and "masternode3 is slow" in verdict.message
 
-    def test_learner_can_go_down_and_only_causes_a_warning_when_another_member_is_to_go_down(self):
+    def test_learner_can_go_down_but_keeps_the_voters_up(self):
         listed = MemberList(
             0xC1, (*(make_member(n) for n in (1, 2, 3)), make_member(4, learner=True)), NODE1_ID
         )
@@ -307,7 +307,7 @@ class TestTakeDownCheck:
         own = check_take_down(view, 0xA4)
         assert own.allowed and "the quorum does not change" in " ".join(own.passed_checks)
         other = check_take_down(view, NODE2_ID)
-        assert other.allowed and "masternode4 is a learner" in other.message
+        assert not other.allowed and "masternode4 is a learner" in other.message
 
     def test_learner_next_to_a_single_voter_can_go_down_but_the_voter_cannot(self):
         """After a restore the others come back as learners."""
@@ -432,8 +432,7 @@ class TestCordonedAndUpdatingNodes:
                 {"pools": Unknown("the pools", UnknownReason.FORBIDDEN)},
                 "unknown whether the machine-config operator is about to update",
             ),
-            # Between the last rollout of an operator and the first node that is drained.
-            ({"updating": True}, "OpenShift is being updated to 4.16.3"),
+            (change_node(2, update=NodeUpdate.FAILED) | {"updating": True}, "OpenShift is being updated"),
         ],
     )
     def test_cordon_or_update_of_the_target_node_is_at_most_a_warning(self, facts, warning):
@@ -442,6 +441,10 @@ class TestCordonedAndUpdatingNodes:
         assert warning in " ".join(list_messages(verdict.warnings)) and bool(warning) == (
             "Note: " in verdict.message
         )
+
+    def test_no_node_goes_down_between_two_stages_of_an_openshift_update(self):
+        view = make_maintenance_ready_view(api=make_api_with_operators(updating=True))
+        assert [blocker.code for blocker in check_take_down(view, NODE2_ID).blockers] == ["update-running"]
 
     def test_only_the_cordoned_node_can_go_down(self):
         verdict = check_take_down_any(
