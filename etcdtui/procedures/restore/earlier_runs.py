@@ -18,6 +18,7 @@ from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
 from etcdtui.procedures.restore.decision import UNDO_KIND, RestoreTargets
+from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
 from etcdtui.procedures.restore.steps.raise_revision import START_FACT
 from etcdtui.procedures.restore.surveying.survey import Survey
@@ -76,7 +77,8 @@ def find_newest_restore_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
         _read_stamp(run) for run in all_runs if run.kind == UNDO_KIND and run.ending is Ending.DONE
     }
     for run in all_runs:
-        if run.kind in RESTORE_KINDS and has_changes_to_undo(run) and _read_stamp(run) not in undone_stamps:
+        is_open = run.kind in RESTORE_KINDS and _read_stamp(run) not in undone_stamps
+        if is_open and has_changes_to_undo(run) and not _is_superseded(run, all_runs):
             return run
     return None
 
@@ -113,8 +115,7 @@ def _read_stamp(run: RunRecord) -> str:
 def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> None:
     """Raise NotAllowed unless the restore can be undone now.
 
-    It cannot if it was already undone, if its undo is unfinished, or after a later restore, unless the
-    files of that one were moved back.
+    It cannot if it was already undone, if its undo is unfinished, or until every later restore is undone.
     """
     all_runs = list(runs)
     for run in all_runs:
@@ -145,17 +146,47 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
             f"{format_key(WriteKey.UNDO_RESTORE)} reverts the newest one.",
             code=Refusal.UNFINISHED_RUN,
         )
-    for run in all_runs:
-        is_later_undo = (
-            run.kind == UNDO_KIND and run.ending is Ending.DONE and run.started_at > restore.started_at
+    if _is_superseded(restore, all_runs):
+        raise NotAllowed(
+            f"“{sanitize(restore.title)}” never started etcd, and a later undo has brought back its old data.",
+            suggest_restoring_old_data(),
+            code=Refusal.NOTHING_TO_DO,
         )
-        if is_later_undo and (undo := read_decision(run, UndoDecision)) and undo.second_restore:
-            raise NotAllowed(
-                f"The last restore was undone {format_duration(now - run.updated_at)} ago by "
-                f"{sanitize(str(run.who))}, and an earlier one cannot be undone.",
-                suggest_restoring_old_data(),
-                code=Refusal.NOTHING_TO_DO,
-            )
+
+
+def find_later_undo(restore: RunRecord, runs: Iterable[RunRecord]) -> RunRecord | None:
+    """Return the last undo of a later restore that has started a new etcd. ``runs`` must be newest first.
+
+    That etcd has the data that ``restore`` left, so one more undo reaches the data from before it.
+    """
+    for run in runs:
+        is_later = run.kind == UNDO_KIND and run.ending is Ending.DONE and run.started_at > restore.started_at
+        if is_later and (undo := read_decision(run, UndoDecision)) and undo.second_restore:
+            return run
+    return None
+
+
+def _is_superseded(restore: RunRecord, runs: Sequence[RunRecord]) -> bool:
+    """The next restore has replaced the same data as this one, so its undo was for both."""
+    return find_later_undo(restore, runs) is not None and not _may_have_started_any_etcd(restore, runs)
+
+
+def _may_have_started_any_etcd(restore: RunRecord, runs: Sequence[RunRecord]) -> bool:
+    histories = (build_history(run.entries) for run in (restore, *list_related_runs(restore, runs)))
+    scripts = (history.get_step(step_keys.SCRIPT) for history in histories)
+    return any(script.has_started and may_have_started_etcd(script) for script in scripts)
+
+
+def advise_undo_first(runs: Iterable[RunRecord]) -> str:
+    """Return the advice for a new restore if the last one was given up halfway, and otherwise ""."""
+    all_runs = list(runs)
+    last = find_newest_restore_to_undo(all_runs)
+    if last is None or last.ending is Ending.DONE or find_later_undo(last, all_runs):
+        return ""
+    return (
+        f"To return to the data from before the abandoned restore, use {format_key(WriteKey.UNDO_RESTORE)} "
+        "instead."
+    )
 
 
 def suggest_restoring_old_data() -> str:

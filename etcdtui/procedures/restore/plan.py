@@ -36,6 +36,7 @@ from etcdtui.procedures.restore.decision import (
 )
 from etcdtui.procedures.restore.earlier_runs import (
     add_former_client_urls,
+    advise_undo_first,
     find_highest_recorded_revision,
     refuse_if_restore_unfinished,
 )
@@ -71,7 +72,7 @@ class RestoreRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         refuse_if_restore_unfinished(context.list_runs())
-        return plan_restore(
+        procedure = plan_restore(
             add_former_client_urls(self.survey, context.list_runs()),
             context.cluster.get_layout,
             procedure_id=context.make_run_id(KIND),
@@ -82,6 +83,7 @@ class RestoreRequest:
             earlier_revision=find_highest_recorded_revision(context.list_runs()),
             transfer_planner=TransferPlanner(context.cluster.runner, self.verifies_fully),
         )
+        return replace(procedure, warning=Advice(advise_undo_first(context.list_runs()), procedure.warning))
 
 
 def plan_restore(

@@ -20,6 +20,7 @@ from etcdtui.procedures.restore.change_report import has_changes_to_undo
 from etcdtui.procedures.restore.decision import UNDO_KIND, RestoreTargets
 from etcdtui.procedures.restore.earlier_runs import (
     find_highest_recorded_revision,
+    find_later_undo,
     list_related_runs,
     suggest_restoring_old_data,
 )
@@ -38,9 +39,14 @@ def require_restored_data(
     survey: Survey, run: RunRecord, restore: RestoreTargets, runs: Sequence[RunRecord]
 ) -> DataOrigin:
     """Raise NotAllowed if the data shows a later restore. ``runs`` are all those in the journal."""
+    undos = list_related_runs(run, runs)
+    if later_undo := find_later_undo(run, runs):  # the running etcd is the one that this has started
+        decision = read_decision(later_undo, UndoDecision)
+        assert decision is not None and decision.second_restore is not None
+        run, restore = later_undo, decision.second_restore
     history, now = build_history(run.entries), survey.view.now
     # An abandoned undo may have started another etcd, and has moved the restored data itself.
-    has_begun_undo = any(map(has_changes_to_undo, list_related_runs(run, runs)))
+    has_begun_undo = any(has_changes_to_undo(undo) for undo in undos if undo.started_at > run.started_at)
     is_complete = run.ending is Ending.DONE and not has_begun_undo
     cluster_id = None if has_begun_undo else get_started_etcd(history).cluster_id
     old_members = () if is_complete else get_safety_copy(history).member_ids

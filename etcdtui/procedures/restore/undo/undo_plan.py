@@ -17,6 +17,7 @@ from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.planning.risks import AcceptableRisk
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory, build_history
@@ -44,6 +45,7 @@ from etcdtui.procedures.restore.decision import (
     RestoreTargets,
 )
 from etcdtui.procedures.restore.earlier_runs import (
+    find_later_undo,
     list_abandoned_predecessors,
     list_related_runs,
     require_undoable_restore,
@@ -87,7 +89,7 @@ from etcdtui.procedures.restore.undo.undo_gate import (
 from etcdtui.procedures.restore.undo.undo_steps import list_move_back_conditions, make_move_back_steps
 from etcdtui.procedures.states import Ending
 from etcdtui.procedures.takeover.transfer import abandon_for_undo
-from etcdtui.text import sanitize
+from etcdtui.text import format_duration, sanitize
 
 KIND = UNDO_KIND
 _WAIT_FOR_SCRIPT_HINT = "Resume that run until its result is known, then undo it."
@@ -188,11 +190,27 @@ def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferP
         context, survey, old_data, undo.since or run.first_started_at
     )
     second_restore = transfer_planner.add_transfers(second_restore, is_suspect=not old_data.had_quorum)
+    risks = _list_second_undo_risks(context, run)
+    second_restore = replace(second_restore, accept=(*risks, *second_restore.accept))
     procedure = build(procedure_id, run.cluster_label, replace(decision, second_restore=second_restore))
-    warning = f"{procedure.warning} {warn_about_foreign_pods(survey, second_restore)}".strip()
+    warnings = (procedure.warning, warn_about_foreign_pods(survey, second_restore))
+    warning = " ".join(filter(None, (*(risk.sentence for risk in risks), *warnings)))
     return replace(
         procedure, reasons=(*procedure.reasons, *reasons), warning=warning, unread=survey.unread_sources
     )
+
+
+def _list_second_undo_risks(context: PlanContext, run: RunRecord) -> tuple[AcceptableRisk, ...]:
+    """The user may not know that a colleague has already undone the restore that they have in mind."""
+    later_undo = find_later_undo(run, context.list_runs())
+    if later_undo is None:
+        return ()
+    sentence = (
+        f"The last restore was already undone {format_duration(context.now - later_undo.updated_at)} ago by "
+        f"{sanitize(str(later_undo.who))}. This undoes an earlier one, from "
+        f"{format_duration(context.now - run.first_started_at)} ago."
+    )
+    return (AcceptableRisk("earlier", "Accept undoing an earlier restore", sentence, "go further back"),)
 
 
 def _has_started_moving_files(steps: Sequence[Step], history: RunHistory) -> bool:
@@ -257,7 +275,7 @@ def _find_files_to_move_back(
         raise NotAllowed(
             f"The old files could not be checked. {error.message}", "Try again.", code=Refusal.STALE_DATA
         ) from error
-    needed_count = (1 + len(restore.others)) // 2 + 1 if files.expects_quorum else 1
+    needed_count = restore.cluster_size // 2 + 1 if files.expects_quorum else 1
     return files.undo if is_one_cluster and starting_count >= needed_count else None
 
 
