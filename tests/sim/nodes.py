@@ -85,7 +85,8 @@ class Nodes:
             return  # real operators see every deletion, and these look only once in a round
         if node is None and host.must_register:
             status = {"addresses": [{"type": "InternalIP", "address": host.address}]}
-            document = self._store.create(NODES, {**build_node_object(host.name, {}), "status": status})
+            new_node = build_node_object(host.name, {ovn.CHASSIS_ANNOTATION: host.chassis_id})
+            document = self._store.create(NODES, {**new_node, "status": status})
             self._owners[document["metadata"]["uid"]] = host
             node = self._set_ready(host.name, "False")
         host.must_register = False

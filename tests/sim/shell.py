@@ -196,6 +196,8 @@ class Shell:
                 if self.files.list_directory(path):
                     return self.fail(f"rmdir: failed to remove '{path}': Directory not empty")
                 self.files.remove(path)
+            case ("ovs-vsctl", _, "get", "Open_vSwitch", ".", "external_ids:system-id"):
+                self.print(f'"{host.chassis_id}"')
             case ("systemctl", "is-active", "kubelet.service"):
                 self.print(host.kubelet)
                 return 0 if host.kubelet == "active" else 3

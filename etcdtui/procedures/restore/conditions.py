@@ -151,7 +151,7 @@ def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> 
     # With etcd stopped on the query host, only the hosts themselves can tell.
     states = [state for _, state in read_host_states(decision, decision.stopped_nodes, context)]
     running_count = sum("etcd" in state.running_containers or not state.runtime_responded for state in states)
-    if 2 * running_count <= 1 + len(decision.others):
+    if 2 * running_count <= decision.cluster_size:
         return CheckResult(True, "etcd is running on too few hosts to have quorum.")
     return refuse_as_unknown(
         f"Quorum was lost when this was planned, but its state is unknown now. {health.summary} "

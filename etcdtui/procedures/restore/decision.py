@@ -52,6 +52,7 @@ class ControlPlaneNode:
     client_url: str = ""
     reached: bool = True
     disabled: str = ""
+    is_surplus: bool = False  # it must be off, but the cluster is complete without it
 
     @property
     def member_directory(self) -> str:
@@ -260,12 +261,21 @@ class RestoreTargets:
         return tuple(node for node in self.others if not node.reached)
 
     @property
+    def missing_nodes(self) -> tuple[ControlPlaneNode, ...]:
+        """The hosts that are off, and that the restored cluster will lack."""
+        return tuple(node for node in self.powered_off_others if not node.is_surplus)
+
+    @property
+    def cluster_size(self) -> int:
+        return len(self.stopped_nodes) + len(self.missing_nodes)
+
+    @property
     def turns_guard_off(self) -> bool:
         """Whether the restore turns off the quorum guard.
 
         A single node has no guard. Older records of an etcd-only restore wrongly lack ``guard``.
         """
-        return bool(self.others) if self.etcd_only else self.guard
+        return self.cluster_size > 1 and (self.etcd_only or self.guard)
 
     @property
     def pods_to_stop(self) -> tuple[str, ...]:

@@ -29,6 +29,7 @@ from etcdtui.procedures.restore.host_obstacles import (
     make_refusal,
     require_stoppable_hosts,
 )
+from etcdtui.procedures.restore.surveying.own_hosts import has_left
 from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
 from etcdtui.text import format_size, join_with_and
 
@@ -152,6 +153,8 @@ def require_recovery_host(survey: Survey, host: HostView, sizes: tuple[int, int]
     if isinstance(report, str):
         hint = Advice("Make SSH work, then plan again:", ShellCommand(f"ssh {host.name}"))
         raise NotAllowed(f"it cannot be checked: {report.rstrip('.')}.", hint, code=Refusal.NO_HOST)
+    if has_left(survey, host):
+        raise NotAllowed("it has neither a member nor a node.", "Choose another host.", code=Refusal.NO_HOST)
     if blocker := find_blocker(list_host_obstacles(view, host, Action.RESTORE)):
         raise make_refusal(view, blocker)
     script = require_runnable_script(view, host, report, sizes)

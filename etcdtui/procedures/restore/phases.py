@@ -36,9 +36,9 @@ def format_stop_phase(decision: RestoreTargets) -> str:
 
 def format_redeploy_phase(decision: RestoreTargets) -> str:
     """Return the title of the redeployment, which does not wait for the members of hosts that are off."""
-    if not decision.powered_off_others:
+    if not decision.missing_nodes:
         return "Redeploy until all members have joined"
-    return f"Redeploy with {1 + len(decision.reachable_others)} of {1 + len(decision.others)} members"
+    return f"Redeploy with {1 + len(decision.reachable_others)} of {decision.cluster_size} members"
 
 
 def assign_phase(title: str, *steps: Step) -> Iterator[Step]:

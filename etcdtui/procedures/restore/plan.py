@@ -44,6 +44,7 @@ from etcdtui.procedures.restore.step_order import make_backup_restore_steps, mak
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
+from etcdtui.procedures.restore.surveying.own_hosts import has_left, is_surplus
 from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.procedures.restore.transfers import TransferPlanner, summarize_host_verification
@@ -181,11 +182,7 @@ def make_restore_decision(
         cluster=view.name,
         stamp=stamp,
         recovery=make_control_plane_node(survey, candidate.host, layout_of),
-        others=tuple(
-            make_control_plane_node(survey, host_view, layout_of)
-            for host_view in view.hosts
-            if host_view.name != candidate.host.name
-        ),
+        others=list_other_nodes(survey, candidate.host, layout_of),
         backup=backup_files,
         waiting_pods=candidate.script.traits.containers,
         moved_manifests=candidate.script.stopped_manifests_directory,
@@ -269,7 +266,15 @@ def make_control_plane_node(survey: Survey, host: HostView, layout_of: LayoutLoo
         layout=layout_of(host.name),
         client_url=find_client_url(view, host) or survey.former_client_urls.get(host.name, ""),
         reached=is_host_reachable(host),
+        is_surplus=not is_host_reachable(host) and is_surplus(survey, host),
     )
+
+
+def list_other_nodes(
+    survey: Survey, recovery: HostView, layout_of: LayoutLookup
+) -> tuple[ControlPlaneNode, ...]:
+    hosts = (host for host in survey.view.hosts if host.name != recovery.name and not has_left(survey, host))
+    return tuple(make_control_plane_node(survey, host, layout_of) for host in hosts)
 
 
 def _find_newest_backup_stamp(host: HostView, layout: Layout) -> str:

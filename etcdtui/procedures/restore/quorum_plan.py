@@ -46,6 +46,7 @@ from etcdtui.procedures.restore.plan import (
     LayoutLookup,
     describe_quorum_restore,
     format_restore_warning,
+    list_other_nodes,
     make_control_plane_node,
     make_restore_decision,
     require_client_url,
@@ -219,11 +220,7 @@ def _decide_quorum_script(
         cluster=view.name,
         stamp=stamp,
         recovery=make_control_plane_node(survey, candidate.host, layout_of),
-        others=tuple(
-            make_control_plane_node(survey, host_view, layout_of)
-            for host_view in view.hosts
-            if host_view.name != candidate.host.name
-        ),
+        others=list_other_nodes(survey, candidate.host, layout_of),
         waiting_pods=candidate.script.traits.containers,
         moved_manifests=candidate.script.stopped_manifests_directory,
         moved_data=candidate.script.old_data_directory,

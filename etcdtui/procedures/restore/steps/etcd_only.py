@@ -81,12 +81,12 @@ def make_api_and_node_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 
 def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that wait for the etcd redeployment, for the members and for stable operators."""
-    powered_off_hosts = join_with_and([node.host for node in decision.powered_off_others])
+    powered_off_hosts = join_with_and([node.host for node in decision.missing_nodes])
     explanation = "The operator starts it by itself, and is asked to if it has not within 5 minutes."
     if powered_off_hosts:
         explanation += f" The run does not wait for {powered_off_hosts}."
     # While a host is off, the rollout finishes only after its Node is deleted.
-    installed_check = None if decision.powered_off_others else partial(check_installed, decision)
+    installed_check = None if decision.missing_nodes else partial(check_installed, decision)
     redeploy_step = Step(
         key="redeploy etcd",
         title="Wait for the etcd redeployment",
@@ -202,7 +202,7 @@ def _check_revision_created(
 
 def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
     """Check that all operators are stable. While a host is off, only those of the control plane count."""
-    has_hosts_off = bool(decision.powered_off_others)
+    has_hosts_off = bool(decision.missing_nodes)
     if not has_hosts_off:
         settled = check_control_plane_settled(context, resource)
         if not settled.allowed:

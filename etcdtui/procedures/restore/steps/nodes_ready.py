@@ -16,6 +16,7 @@ from etcdtui.procedures.engine.procedure import Check, Goal, Step, StepContext
 from etcdtui.procedures.node_csrs.approval import CsrApprover, WaitCondition
 from etcdtui.procedures.node_csrs.csr_plan import make_known_node_approver
 from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.steps.former_nodes import make_former_nodes_step
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 MAX_LISTED_REQUESTS = 3
@@ -75,7 +76,7 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             )
         ),
     )
-    return tuple(replace(step, replaces="nodes") for step in steps)
+    return (make_former_nodes_step(decision), *(replace(step, replaces="nodes") for step in steps))
 
 
 def _add_approval_changes(step: Step, estimate: float = 10.0) -> Step:

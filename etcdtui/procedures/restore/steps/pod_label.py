@@ -32,7 +32,7 @@ UNUSED_REVISION: Final = "0"  # the operator's first revision is 1
 
 def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the step that resets the label. A single node has no second member to restart."""
-    if not decision.others:
+    if decision.cluster_size == 1:
         return ()
     node, path = decision.recovery, get_restore_pod_path(decision)
     script = ("sh", "-c", load_script("restore/set_pod_label"), "etcdtui-set-pod-label")
@@ -66,7 +66,7 @@ def get_restore_pod_path(decision: RestoreTargets) -> str:
 @precheck(Refusal.FILE_CHANGED)
 def check_pod_label(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the label is reset. An installer that has run since has written its own revision."""
-    if not decision.others or context.get_fact(LABEL_STEP_KEY, "skipped"):
+    if decision.cluster_size == 1 or context.get_fact(LABEL_STEP_KEY, "skipped"):
         return CheckResult(True, "The restore pod keeps its label.")
     node, path = decision.recovery, get_restore_pod_path(decision)
     argv = (*node.layout.sudo, "sh", "-c", load_script("restore/pod_label"), "etcdtui-pod-label", path)

@@ -52,7 +52,7 @@ SURVIVOR_CHECKLIST = (
 
 def make_backup_and_report_steps(procedure_id: str, decision: RestoreDecision) -> tuple[Step, ...]:
     # While a host is off, the rollout of the etcd operator never ends, and cluster-backup.sh refuses.
-    new_backup_steps = () if decision.powered_off_others else _make_new_backup_steps(procedure_id, decision)
+    new_backup_steps = () if decision.missing_nodes else _make_new_backup_steps(procedure_id, decision)
     return (*new_backup_steps, _make_report_step(decision))
 
 

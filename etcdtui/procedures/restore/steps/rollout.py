@@ -108,7 +108,7 @@ def make_wait_for_members_step(decision: RestoreTargets) -> Step:
     explanation = "The operator adds them one at a time."
     if not decision.reachable_others:  # no other member will join
         title = f"Check the member on {decision.recovery.host}"
-        if decision.powered_off_others:
+        if decision.missing_nodes:
             explanation = "It is the only member until the other hosts are back."
         else:
             explanation = "It is the only member."
@@ -137,7 +137,7 @@ def _make_guard_off_step(decision: RestoreTargets) -> Step:
     """
     follow_up = (
         "Turn it on when all hosts are back."
-        if decision.powered_off_others
+        if decision.missing_nodes
         else "A later step turns it on again."
     )
     return replace(
@@ -168,9 +168,9 @@ def _check_all_vote(context: StepContext) -> CheckResult:
 @deferred
 def _check_guard_stays_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Pass if the quorum guard must stay off, because a host that was off has yet to join."""
-    if not decision.powered_off_others or _check_all_vote()(context).allowed:
+    if not decision.missing_nodes or _check_all_vote()(context).allowed:
         return CheckResult(False, "No host is missing.")
-    hosts = join_with_and([node.host for node in decision.powered_off_others])
+    hosts = join_with_and([node.host for node in decision.missing_nodes])
     return CheckResult(True, f"it stays off so that the operator can add {hosts} later.")
 
 
@@ -184,7 +184,7 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
     watched = WatchedPods(pod=operators.POD_BY_OPERATOR[operator_name])
     if operator_name == "etcd":
         watched = WatchedPods(decision.is_joining)
-    verb = "Start redeploying" if decision.powered_off_others else "Redeploy"  # it waits for those hosts
+    verb = "Start redeploying" if decision.missing_nodes else "Redeploy"  # it waits for those hosts
     return Step(
         key=f"redeploy {operator_name}",
         title=f"{verb} {operator_name}",
@@ -254,7 +254,7 @@ def describe_operator_problem(decision: RestoreTargets, operator: OperatorFacts)
     """Return why an operator is not stable, or "" if it is."""
     if not operator.available:
         return "is not available"
-    if decision.powered_off_others:
+    if decision.missing_nodes:
         return ""  # a host that is off keeps operators progressing or degraded
     if operator.progressing:
         return "is progressing"
@@ -276,7 +276,7 @@ def _check_redeployed(
     previous_revision = read_revision_before_request(decision, resource) or 0
     if rollout.latest <= previous_revision:
         return CheckResult(False, "The operator has not created a new revision yet.")
-    if not decision.powered_off_others:
+    if not decision.missing_nodes:
         return check_installed(decision, context, resource)
     # Nodes without a pod come first. Then the installer waits for the host that is off until its Node is
     # deleted.
@@ -290,7 +290,7 @@ def _check_redeployed_or_blocked(
 ) -> CheckResult:
     """The installer may begin with a host that is off, and then waits until its Node is deleted."""
     result = _check_redeployed(decision, context, resource)
-    off_names = {node.node for node in decision.powered_off_others}
+    off_names = {node.node for node in decision.missing_nodes}
     awaited = [node.name for node in operators.parse_rollout(resource).nodes if node.target]
     if result.allowed or off_names.isdisjoint(awaited):
         return result

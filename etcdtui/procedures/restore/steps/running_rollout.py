@@ -113,7 +113,7 @@ def check_no_installer(
 def is_stopped_after_majority(decision: RestoreTargets, host: ControlPlaneNode) -> bool:
     """Return whether the restore's earlier stops leave too few members for quorum."""
     position = decision.stopped_nodes.index(host)
-    return position > 0 and 2 * (len(decision.stopped_nodes) - position) <= 1 + len(decision.others)
+    return position > 0 and 2 * (len(decision.stopped_nodes) - position) <= decision.cluster_size
 
 
 def _describe_possible_rollout(view: ClusterView, hosts: Sequence[ControlPlaneNode]) -> str:

@@ -29,7 +29,7 @@ def name_full_disks(step: Step, files: MovedFiles) -> Step:
             "or stop this undo and repair the disk:",
             format_cli_command("fix", hosts[0]),
         )
-        can_form_quorum = 2 * (len(files.nodes_with_data) - len(hosts)) > 1 + len(files.restore.others)
+        can_form_quorum = 2 * (len(files.nodes_with_data) - len(hosts)) > files.restore.cluster_size
         facts = result.facts if can_form_quorum else {**result.facts, OBSTACLES_FACT: ["full disk"]}
         return replace(result, reason=reason, facts=facts)
 

@@ -149,7 +149,7 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
     An etcd-only restore waits for the operator in a separate step, and no operator can settle while a host is
     off.
     """
-    if decision.etcd_only or decision.powered_off_others:
+    if decision.etcd_only or decision.missing_nodes:
         return _check_cluster_healthy(decision)
     wait = OperatorWait(check_control_plane_settled, members=_check_members_healthy(decision), steady=True)
 
@@ -308,7 +308,7 @@ def _report_watch_risk(context: StepContext, decision: RestoreTargets, *, ends_r
 
 def describe_missing_nodes(decision: RestoreTargets) -> str:
     """Return a clause about the nodes that the cluster lacks at the end, or "" if it lacks none."""
-    return _describe_missing(len(decision.powered_off_others))
+    return _describe_missing(len(decision.missing_nodes))
 
 
 def _describe_missing(count: int) -> str:
@@ -347,7 +347,7 @@ def report_remaining_tasks(
         missing = f"only {voter_count} of {required_count} members vote"
         return {INCOMPLETE_FACT: missing} | build_open_item_facts(view, step, *other_tasks)
     facts = build_open_item_facts(view, *other_tasks)
-    return {INCOMPLETE_FACT: ""} | facts if decision.powered_off_others else facts  # they are back
+    return {INCOMPLETE_FACT: ""} | facts if decision.missing_nodes else facts  # they are back
 
 
 def _advise_client_restarts(decision: RestoreTargets, context: StepContext) -> list[RemainingTask]:
@@ -376,10 +376,10 @@ def _list_missing_hosts(decision: RestoreTargets, view: ClusterView) -> list[Con
     """List the hosts that were off and have no voter yet."""
     health = assess_cluster(view).health
     # Hosts that were rebuilt under other names show up only in the number of voters.
-    if health.level is HealthLevel.HEALTHY and health.quorum.voters > len(decision.others):
+    if health.level is HealthLevel.HEALTHY and health.quorum.voters >= decision.cluster_size:
         return []
     voters = {row.member.name for row in health.members if row.is_voting}
-    return [node for node in decision.powered_off_others if node.node not in voters]
+    return [node for node in decision.missing_nodes if node.node not in voters]
 
 
 def _list_rebuild_steps(decision: RestoreTargets, context: StepContext) -> list[RemainingTask]:
