@@ -135,7 +135,7 @@ WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
         *_OPERATOR_ACTIVITY,
         Permission("get", "networks", _CONFIG_GROUP, name="cluster"),
         *OVN_RESTART_PERMISSIONS,
-        *_expand_verbs("get delete", "nodes"),
+        Permission("delete", "nodes"),
         Permission("watch", "configmaps", namespace=etcd_pod.NAMESPACE),
     ),
     "recover": (

@@ -16,7 +16,15 @@ from etcdtui.etcd.snapshot.position import read_facts
 from etcdtui.etcd.snapshot.verify import DIGEST_BYTES, require_complete_file
 from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.etcd_data import SECTOR_BYTES, RemotePages, search_cluster_version, stat_file
+from etcdtui.remote.etcd_data import (
+    MAX_READ_ATTEMPTS,
+    SECTOR_BYTES,
+    RemotePages,
+    locate_values,
+    read_value,
+    search_cluster_version,
+    stat_file,
+)
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import load_script
 from etcdtui.text import sanitize
@@ -66,7 +74,7 @@ def check_database_on_host(runner: Runner, layout: Layout, path: str) -> Checked
     length = size - DIGEST_BYTES if has_digest else size
     meta = require_complete_file(pages, posixpath.basename(path), has_digest=has_digest)
     facts = read_facts(pages, meta)
-    timeout = MIN_PASS_TIMEOUT + size // SLOWEST_READ_BYTES_PER_SECOND
+    timeout = _choose_pass_timeout(size)
     database_digest, snapshot_digest, status, output = _run_check(runner, layout, path, length, timeout)
     if has_digest and pages.read(length, DIGEST_BYTES).hex() != database_digest:
         raise DamagedDatabase("The sha256 after the database does not match.")
@@ -75,6 +83,21 @@ def check_database_on_host(runner: Runner, layout: Layout, path: str) -> Checked
     if openshift := search_cluster_version(runner, layout.sudo, path, timeout):
         facts = replace(facts, openshift=openshift)
     return CheckedDatabase(facts, length + DIGEST_BYTES, snapshot_digest, has_digest)
+
+
+def read_newest_values(runner: Runner, layout: Layout, path: str, key: bytes) -> list[bytes]:
+    """Return the copies of the key's last revision. Raises UnreadableDatabase and the Runner's errors."""
+    size, _ = stat_file(runner, layout.sudo, path) or (0, 0)
+    values = locate_values(runner, layout.sudo, path, key, _choose_pass_timeout(size))
+    return [
+        read_value(runner, layout.sudo, path, offset, length)
+        for revision, offset, length in values[:MAX_READ_ATTEMPTS]
+        if revision == values[0][0] and offset + length <= size
+    ]
+
+
+def _choose_pass_timeout(size: int) -> int:
+    return MIN_PASS_TIMEOUT + size // SLOWEST_READ_BYTES_PER_SECOND
 
 
 def _run_check(runner: Runner, layout: Layout, path: str, length: int, timeout: int) -> tuple[str, ...]:

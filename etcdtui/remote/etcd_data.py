@@ -114,26 +114,39 @@ def search_cluster_version(
     runner: Runner, sudo: Sequence[str], path: str, timeout: float
 ) -> ClusterVersion | None:
     """Like ``read_cluster_version_on_host``, but raise ReadFailed if the file could not be searched."""
-    args = ("sh", "-c", _FIND_KEY_SCRIPT, "etcdtui-find-key", path, CLUSTER_VERSION_KEY.decode())
-    result = runner.run((*sudo, *args), timeout=timeout)
-    output = result.stdout_text()
-    if not result.ok or not output.endswith("end\n"):
-        raise ReadFailed(f"{path} on {runner.host} could not be searched for its cluster: {result.reason}.")
-    values = []
-    for key_offset, following in _KEY_LINE_PATTERN.findall(output):
-        if located := locate_value_after_key(bytes.fromhex(following)):
-            revision, offset, length = located
-            values.append((revision, int(key_offset) + len(CLUSTER_VERSION_KEY) + offset, length))
-    # Free pages keep old revisions, and copies that are partly overwritten.
-    for _, offset, length in sorted(values, reverse=True)[:MAX_READ_ATTEMPTS]:
-        pages = RemotePages(runner, sudo, path, offset + length)
+    values = locate_values(runner, sudo, path, CLUSTER_VERSION_KEY, timeout)
+    for _, offset, length in values[:MAX_READ_ATTEMPTS]:
         try:
-            value = pages.read(offset, min(length, MAX_OBJECT_BYTES))
+            value = read_value(runner, sudo, path, offset, length)
         except UnreadableDatabase:
             continue
         if (version := parse_value(value)).cluster_id:
             return version
     return None if values else ClusterVersion()
+
+
+def locate_values(
+    runner: Runner, sudo: Sequence[str], path: str, key: bytes, timeout: float
+) -> list[tuple[int, int, int]]:
+    """Return the revision, offset and length of the key's values, the newest first. Raises ReadFailed.
+
+    Free pages keep old revisions, and copies that are partly overwritten.
+    """
+    args = ("sh", "-c", _FIND_KEY_SCRIPT, "etcdtui-find-key", path, key.decode())
+    result = runner.run((*sudo, *args), timeout=timeout)
+    output = result.stdout_text()
+    if not result.ok or not output.endswith("end\n"):
+        raise ReadFailed(f"{path} on {runner.host} could not be searched: {result.reason}.")
+    values = []
+    for key_offset, following in _KEY_LINE_PATTERN.findall(output):
+        if located := locate_value_after_key(bytes.fromhex(following)):
+            revision, offset, length = located
+            values.append((revision, int(key_offset) + len(key) + offset, length))
+    return sorted(values, reverse=True)
+
+
+def read_value(runner: Runner, sudo: Sequence[str], path: str, offset: int, length: int) -> bytes:
+    return RemotePages(runner, sudo, path, offset + length).read(offset, min(length, MAX_OBJECT_BYTES))
 
 
 def stat_file(runner: Runner, sudo: Sequence[str], path: str) -> tuple[int, float] | None:

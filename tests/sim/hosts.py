@@ -88,7 +88,9 @@ class Host:
         self.running_etcdctl_count = 0  # processes of the host's own copy, which cannot be written meanwhile
         self.must_register = True  # a kubelet creates its Node only when it starts
         self.kubelet_certificates = set()  # their signers
-        self.chassis_id = f"chassis-{number}-{self.booted_at:.3f}"  # Open vSwitch makes one at its first start
+        self.chassis_id = (
+            f"chassis-{number}-{self.booted_at:.3f}"  # Open vSwitch makes one at its first start
+        )
         self.kubelet_started_at, self.has_reached_api = self.booted_at, True
         self._pod_workers = {}  # the manifest for which this kubelet has started a pod of each name
         self._manifest_times = {}  # by pod: its manifest, and when that was first seen

@@ -44,7 +44,7 @@ class StoredObject:
 class BackupKeyring:
     """The encryption keys of a backup, read when a value first needs them."""
 
-    def __init__(self, contents: SnapshotReader, resources: Path | None) -> None:
+    def __init__(self, contents: SnapshotReader | None, resources: Path | None) -> None:
         self._contents, self._resources = contents, resources
 
     @cached_property
@@ -55,6 +55,8 @@ class BackupKeyring:
     def _snapshot_keys(self) -> list[EncryptionKey]:
         """The keys in the snapshot's encryption-config Secrets. Unreadable Secrets are skipped."""
         keys: list[EncryptionKey] = []
+        if self._contents is None:
+            return keys
         for entry, value in self._contents.read_live_values(
             lambda entry: entry.key.startswith(_ENCRYPTION_CONFIG_PREFIX)
         ):

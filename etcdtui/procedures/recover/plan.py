@@ -31,6 +31,7 @@ from etcdtui.model.planning.backup_proposal import (
     find_proposed_backup,
 )
 from etcdtui.model.sources.unknown import describe_unknown, list_unknown
+from etcdtui.openshift.objects.encrypted_values import count_encrypted_values, describe_missing_keys
 from etcdtui.procedures.backup.downloads.fetch_plan import find_backup_by_stamp, make_fetch_refusal
 from etcdtui.procedures.backup.verification import verify_backup
 from etcdtui.procedures.engine.item_groups import NoItemToChange
@@ -185,6 +186,17 @@ def _verify_first_time(view: ClusterView, snapshot: Path, resources: Path) -> st
     return result.snapshot.sha256
 
 
+def _require_keys(source: RecoverySource, scope: RecoveryScope) -> None:
+    """Workloads would start without their Secrets, and a second recovery overwrites none that they make."""
+    if all(stored.body for stored in scope.selected):
+        return
+    keys = {stored.key for stored in scope.selected}
+    counts = count_encrypted_values(Path(source.snapshot), Path(source.resources), lambda e: e.text in keys)
+    if message := describe_missing_keys(counts):
+        hint = "Use another backup, or give this snapshot an archive from its own time."
+        raise NotAllowed(message, hint, code=Refusal.BAD_BACKUP)
+
+
 def decide_recovery(
     source: RecoverySource, scope: RecoveryScope, api: KubernetesApi, *, allow_new_volumes: bool = False
 ) -> RecoverDecision:
@@ -192,6 +204,7 @@ def decide_recovery(
 
     Raises NotAllowed and the API's errors.
     """
+    _require_keys(source, scope)
     live_objects = CachedLiveObjects(api)
     if not live_objects.is_kind_served("v1", "Namespace"):
         raise NotAllowed(

@@ -148,7 +148,7 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
         )
     if _is_superseded(restore, all_runs):
         raise NotAllowed(
-            f"“{sanitize(restore.title)}” never started etcd, and a later undo has brought back its old data.",
+            f"“{sanitize(restore.title)}” never started etcd, and a later undo brought back its old data.",
             suggest_restoring_old_data(),
             code=Refusal.NOTHING_TO_DO,
         )

@@ -13,11 +13,13 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import host_download
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
+from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.host_scripts import stat_file
 from tests.sim.shell import SCRIPTS
 from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
 from tests.support.bbolt_pages import PAGE_BYTES
+from tests.support.procedures.replacements import list_phrases
 from tests.support.procedures.unchecked import replace_unchecked
 from tests.support.restore.simulated import (
     ALL_NODES,
@@ -25,6 +27,7 @@ from tests.support.restore.simulated import (
     RESTORED,
     SCRIPT_FAILURES,
     STOPPED,
+    back_up,
     delete_old_data,
     expect_restore,
     leave_after,
@@ -266,3 +269,41 @@ def test_resumed_undo_asks_again_before_it_stops_a_working_cluster(simulate):
     etcdtui.wait(600)
     etcdtui.resume(undo, User().answers("begin", UserChoice.STOP))
     assert get_gate(etcdtui.user).phrase and len(cluster.voting_hosts) == 3
+
+
+@pytest.mark.parametrize(
+    ("release", "left_after"),
+    [
+        pytest.param("4.19", "api", marks=CI),
+        pytest.param("4.16", "restore", marks=ALL),
+        pytest.param("4.16", None, marks=ALL),
+    ],
+)
+def test_data_from_before_two_restores_is_reached_by_two_undos(simulate, release, left_after):
+    cluster, etcdtui = simulate(restore_after(back_up, left_after), release=release, delays=SHORT_DELAYS)
+    first = etcdtui.prepared.plan
+    if left_after:
+        abandon(etcdtui, first)
+    second = etcdtui.plan_restore(backup=first.decision.backup.stamp)
+    assert second.warning.startswith("To return to the data from before") is bool(left_after)
+    etcdtui.complete(second)
+    etcdtui.complete(plan_undo(etcdtui, second))
+    assert etcdtui.operations.find_restore_to_undo().id == first.id
+    with expect_restore(cluster, LATER_KEYS):
+        etcdtui.complete(plan_undo(etcdtui, first))
+    assert list_phrases(etcdtui.user) == ["go further back", "put prod back"]
+    assert etcdtui.operations.find_restore_to_undo() is None
+
+
+@CI
+def test_restore_that_never_started_etcd_is_undone_with_the_one_that_followed(simulate):
+    cluster, etcdtui = simulate(STOPPED, delays=SHORT_DELAYS)
+    first = etcdtui.prepared.plan
+    abandon(etcdtui, first)
+    second = etcdtui.plan_restore(backup=first.decision.backup.stamp)
+    etcdtui.complete(second)
+    with expect_restore(cluster, LATER_KEYS):
+        etcdtui.complete(plan_undo(etcdtui, second))
+    assert etcdtui.operations.find_restore_to_undo() is None
+    with pytest.raises(NotAllowed, match="never started etcd"):
+        plan_undo(etcdtui, first)

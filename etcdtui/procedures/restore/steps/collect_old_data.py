@@ -31,6 +31,7 @@ from etcdtui.procedures.restore.chosen_backup import (
 from etcdtui.procedures.restore.decision import ControlPlaneNode, OldData, OldFile, RestoreDecision
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.steps import database_copies
+from etcdtui.procedures.restore.steps.checks.encryption_keys import MissingKeys
 from etcdtui.procedures.restore.steps.safety_backup import BACKUP_TIMEOUT, REFRESH_TIMEOUT
 from etcdtui.procedures.restore.steps.save_resources import save_resources
 from etcdtui.procedures.restore.surveying.databases import (
@@ -68,23 +69,17 @@ def _collect_old_data(
     )
     save_resources(decision)(context, report)
     current_resources = OldFile(decision.recovery.host, decision.saved_resources)
-    resources, archive = _use_first_intact(
+    resources, (archive, keys_note) = _use_first_intact(
         report,
         (*old_data.archives, current_resources),
-        partial(database_copies.collect_archive, context, report, decision),
+        partial(database_copies.collect_archive, context, report, decision, (verified, facts)),
     )
     backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, archive)
     warnings = _list_data_warnings(context, facts, old_data.last_revision)
     if resources is current_resources:
-        warnings.append(
-            "The static pods' old files are gone, so the current ones are used. "
-            "They may lack the keys for encrypted objects."
-        )
-    result = pass_with_warnings(
-        f"{source.path} on {source.host} "
-        f"{database_copies.describe_verification(context, decision, source, facts.revision)}",
-        *warnings,
-    )
+        warnings.append("The static pods' old files are gone or unusable, so the current ones are used.")
+    note = database_copies.describe_verification(context, decision, source, facts.revision)
+    result = pass_with_warnings(f"{source.path} on {source.host} {note} {keys_note}".rstrip(), *warnings)
     collected = {
         COLLECTED_BACKUP_FACT: asdict(backup),
         SOURCE_FACT: databases.index(source),
@@ -164,6 +159,7 @@ def _use_first_intact(
     report: Reporter, files: Sequence[OldFile], collect: Callable[[OldFile, str], T]
 ) -> tuple[OldFile, T]:
     """Return the first file that exists and is not damaged, and what ``collect`` has made of it."""
+    problem = "is intact"
     for number, file in enumerate(files):
         if not file.path:
             report.log(f"The old data in etcd's directory on {file.host} is gone.")
@@ -174,11 +170,14 @@ def _use_first_intact(
             report.log(error.message)
         except DamagedDatabase as damage:
             report.log(f"{file.path} on {file.host} cannot be used. {damage.message}")
+        except MissingKeys as error:
+            report.log(f"{file.path} on {file.host} cannot be used. {error.message}")
+            problem = "has the keys of the encrypted data"
         else:
             return file, result
     locations = join_with_and([f"{file.path or 'the old data'} on {file.host}" for file in files])
     raise NotAllowed(
-        f"None of these files is intact: {locations}. Nothing was stopped.",
+        f"None of these files {problem}: {locations}. Nothing was stopped.",
         Advice("Abandon this run, and restore a backup:", punctuate(format_key(WriteKey.RESTORE))),
         code=Refusal.DATA_MISSING,
     )

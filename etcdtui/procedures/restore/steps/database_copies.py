@@ -24,6 +24,11 @@ from etcdtui.procedures.backup.adopt import copy_backup_file
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.procedures.restore.chosen_backup import locate_local_backup
 from etcdtui.procedures.restore.decision import ChosenBackup, OldFile, RestoreDecision
+from etcdtui.procedures.restore.steps.checks.encryption_keys import (
+    MissingKeys,
+    require_keys,
+    require_keys_on_host,
+)
 from etcdtui.procedures.restore.surveying.databases import get_database_path
 from etcdtui.procedures.restore.transfers import describe_full_verification
 from etcdtui.remote.database_check import CheckedDatabase, CheckNotRun, check_database_on_host
@@ -82,17 +87,38 @@ def collect_snapshot(
 
 
 def collect_archive(
-    context: StepContext, report: Reporter, decision: RestoreDecision, file: OldFile, download_name: str
-) -> ManifestFile:
-    """Download and verify a resources archive, which is small. Raises NotFound and DamagedDatabase."""
+    context: StepContext,
+    report: Reporter,
+    decision: RestoreDecision,
+    database: tuple[OldFile, SnapshotFacts],
+    file: OldFile,
+    download_name: str,
+) -> tuple[ManifestFile, str]:
+    """Download and verify a resources archive, which is small, and try its keys on the verified database.
 
-    def verify_and_save(archive: Path, target: Path) -> ManifestFile:
+    Also return a sentence about those keys. Raises NotFound, DamagedDatabase and MissingKeys.
+    """
+    source, facts = database
+
+    def try_keys(archive: Path) -> str:
+        if is_verified_in_place(decision, source):
+            return require_keys_on_host(context, decision.recovery, source.path, archive)
+        snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
+        return require_keys(snapshot, archive) if facts.may_be_encrypted else ""
+
+    def verify_and_save(archive: Path, target: Path) -> tuple[ManifestFile, str]:
         verification = verify_resources(archive)
         if not verification.is_good:
             raise DamagedDatabase(verification.verdict)
+        try:
+            keys_note = try_keys(archive)
+        except MissingKeys as error:
+            if not decision.source.needs_member_data:
+                raise
+            keys_note = error.message  # the member's own data ran with these very files
         if not is_verified_in_place(decision, file):  # alone, it would be listed as an incomplete backup
             _replace_with_copy(archive, target)
-        return ManifestFile(target.name, verification.size, verification.sha256)
+        return ManifestFile(target.name, verification.size, verification.sha256), keys_note
 
     target = locate_local_backup(decision, context) / decision.backup.resources.name
     return _download_and_convert(context, report, file, target, verify_and_save, download_name)

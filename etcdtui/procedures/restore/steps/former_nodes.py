@@ -90,7 +90,9 @@ def _replace_former_nodes(context: StepContext, report: Reporter, decision: Rest
             return restart
         messages.append(restart.reason)
         facts |= restart.facts
-    warnings = (f"{sanitize(node.name)} is Ready, but its host is unknown." for node in hostless if node.ready)
+    warnings = (
+        f"{sanitize(node.name)} is Ready, but its host is unknown." for node in hostless if node.ready
+    )
     result = pass_with_warnings(" ".join(messages), *warnings)
     return CheckResult(True, result.reason, {**result.facts, **facts})
 

@@ -136,9 +136,7 @@ def _make_guard_off_step(decision: RestoreTargets) -> Step:
     It does not prompt, because the restore was already confirmed.
     """
     follow_up = (
-        "Turn it on when all hosts are back."
-        if decision.missing_nodes
-        else "A later step turns it on again."
+        "Turn it on when all hosts are back." if decision.missing_nodes else "A later step turns it on again."
     )
     return replace(
         make_disable_guard_step(require_safe=_require_safe_rollout),

@@ -16,6 +16,7 @@ from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command, format_key
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.model.sources.poll_scope import PollScope
@@ -42,6 +43,7 @@ from etcdtui.procedures.restore.questions import LossQuestion
 from etcdtui.procedures.restore.revision_bump import build_restore_command
 from etcdtui.procedures.restore.script_output import advise_new_plan
 from etcdtui.procedures.restore.steps import database_copies
+from etcdtui.procedures.restore.steps.checks.encryption_keys import MissingKeys
 from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.run_script import (
     make_deliver_step,
@@ -151,9 +153,17 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
         return CheckResult(False, Advice(f"The data of {host} cannot be used. {error.message}", advice))
     packing = save_resources(decision)(context, report)
     try:
-        archive = database_copies.collect_archive(
-            context, report, decision, OldFile(host, decision.saved_resources), "current"
+        archive, keys_note = database_copies.collect_archive(
+            context,
+            report,
+            decision,
+            (OldFile(host, path), facts),
+            OldFile(host, decision.saved_resources),
+            "current",
         )
+    except MissingKeys as error:
+        message = Advice(f"The old data on {host} cannot be used. {error.message}", advice)
+        return CheckResult(False, message, code=Refusal.BAD_BACKUP)
     except (NotFound, DamagedDatabase) as error:
         problem = packing.facts.get(WARNING_FACT) or error.message
         return CheckResult(
@@ -161,6 +171,7 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
         )
     backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, archive)
     note = database_copies.describe_verification(context, decision, OldFile(host, path), facts.revision)
+    note = f"{note} {keys_note}".rstrip()
     result = _report_snapshot(backup, note, facts, decision.planned_revision, advice)
     return replace(result, facts={**result.facts, POSITION_FACT: _read_position(context, host, path)})
 

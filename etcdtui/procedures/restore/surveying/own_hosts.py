@@ -41,4 +41,6 @@ def _is_own(survey: Survey, host: HostView) -> bool:
         return True
     if view.members.value:
         return find_member_on_host(view, host) is not None
-    return any(entry.host == host.name and entry.is_usable and not entry.is_empty for entry in survey.survivors)
+    return any(
+        entry.host == host.name and entry.is_usable and not entry.is_empty for entry in survey.survivors
+    )

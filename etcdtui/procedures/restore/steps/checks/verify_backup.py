@@ -46,6 +46,7 @@ from etcdtui.procedures.restore.decision import (
     OldFile,
     RestoreDecision,
 )
+from etcdtui.procedures.restore.steps.checks.encryption_keys import MissingKeys, require_keys
 from etcdtui.procedures.restore.steps.database_copies import check_on_recovery_host, collect_archive
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
@@ -150,6 +151,11 @@ def _fetch_and_verify(context: StepContext, report: Reporter, decision: RestoreD
         record_verification(backup.listed_files, result, download=snapshot)
     assert result.snapshot.facts is not None and result.resources is not None
     verdict = f"{result.snapshot.format_verdict(get_hint_style())} {result.resources.verdict}"
+    if result.snapshot.facts.may_be_encrypted:
+        try:
+            verdict = f"{verdict} {require_keys(snapshot, archive)}".rstrip()
+        except MissingKeys as error:
+            return _reject_pair(backup, error)
     return _compare_with_plan(context, decision, result.snapshot.facts, _describe_files(result), verdict)
 
 
@@ -159,22 +165,27 @@ def _verify_on_host(context: StepContext, report: Reporter, decision: RestoreDec
     backup = decision.backup
     snapshot_path, archive_path = (f"{backup.directory}/{file.name}" for file in backup.files)
     try:
-        archive = collect_archive(context, report, decision, OldFile(backup.host, archive_path), "check")
         checked = check_on_recovery_host(context, report, decision, snapshot_path)
         if not checked.has_digest:
             raise DamagedDatabase("The sha256 at the end of the snapshot is missing.")
+        database = OldFile(backup.host, snapshot_path), checked.facts
+        archive, keys_note = collect_archive(
+            context, report, decision, database, OldFile(backup.host, archive_path), "check"
+        )
         files = (ManifestFile(backup.snapshot.name, checked.size, checked.sha256), archive)
         if backup.is_verified and files != backup.files:
             raise DamagedDatabase("It has changed since it was verified.")
     except NotFound as error:
         return CheckResult(False, f"{error.message} {_advise_next(backup)}", code=Refusal.NO_BACKUP)
+    except MissingKeys as error:
+        return _reject_pair(backup, error)
     except DamagedDatabase as error:
         damage = f"The backup on {backup.host} is NOT good. {error.message}"
         return _reject_copy(context, report, backup, damage)
     verdict = (
         f"{backup.snapshot.name} on {backup.host} has a valid checksum and structure, at revision "
-        f"{format_number(checked.facts.revision)}. Its entries were not checked."
-    )
+        f"{format_number(checked.facts.revision)}. Its entries were not checked. {keys_note}"
+    ).rstrip()
     return _compare_with_plan(context, decision, checked.facts, files, verdict)
 
 
@@ -304,6 +315,17 @@ def _reject_copy(context: StepContext, report: Reporter, backup: ChosenBackup, d
         )
     parts = (damage, "This copy will not be restored.", note, _advise_next(backup))
     return CheckResult(False, " ".join(filter(None, parts)), code=Refusal.BAD_BACKUP)
+
+
+def _reject_pair(backup: ChosenBackup, error: MissingKeys) -> CheckResult:
+    """Neither file is damaged, so the backup stays in the list."""
+    other_backup = f"the backup {backup.next_backup}" if backup.next_backup else "other data"
+    return CheckResult(
+        False,
+        f"{error.message} The API could not read its Secrets, so nothing was stopped. {_advise_new_plan()}, "
+        f"with {other_backup}, or with this snapshot and an archive from its own time.",
+        code=Refusal.BAD_BACKUP,
+    )
 
 
 def _advise_new_plan() -> str:

@@ -1,0 +1,92 @@
+"""Restored data can be older than the hosts, and clusters.toml can list a host that has left."""
+
+from functools import partial
+
+import pytest
+
+from etcdtui.lab.object_store import NODES
+from etcdtui.procedures.replace.guard_reminder import GuardRequest
+from etcdtui.procedures.states import StepState
+from tests.search.by_hand import approve_requests
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.fixtures import SHORT_DELAYS
+from tests.sim.user import User
+from tests.support.restore.simulated import (
+    ALL_NODES,
+    LATER_KEYS,
+    back_up,
+    lose_quorum,
+    plan_undo,
+    read_wanted_keys,
+)
+
+CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
+
+
+@pytest.mark.parametrize(
+    ("release", "numbers"),
+    [
+        pytest.param("4.19", (2, 4), marks=CI),
+        pytest.param("4.16", (2, 3), marks=ALL),
+        pytest.param("4.16", (4, 5), marks=ALL),
+    ],
+)
+def test_undo_finishes_after_both_lost_hosts_were_replaced(simulate, release, numbers):
+    cluster, etcdtui = simulate(back_up, release=release, machines="none", delays=SHORT_DELAYS)
+    for name in (NODE_2, NODE_3):
+        cluster.hosts[name].power_off()
+    etcdtui.wait(60)
+    restore = etcdtui.plan_restore()
+    etcdtui.complete(restore)
+    for name in (NODE_2, NODE_3):
+        cluster.delete_object(NODES, name)
+    names = [NODE_1, *(cluster.build_host(number).name for number in numbers)]
+    cluster.advance_until(lambda: approve_requests(cluster) or cluster.voting_hosts == names)
+    etcdtui.wait(10)
+    etcdtui.complete(etcdtui.plan(GuardRequest(*etcdtui.operations.list_guard_reminders())))
+    cluster.advance_until(cluster.stays_stable)
+    etcdtui.wait(10)
+
+    assert etcdtui.complete(plan_undo(etcdtui, restore)).incomplete == ""
+    assert read_wanted_keys(cluster.state) == LATER_KEYS
+    assert cluster.voting_hosts == sorted(cluster.nodes.control_plane) == names and cluster.stays_stable()
+    assert all(cluster.nodes.is_registered(cluster.hosts[name]) for name in names)
+
+
+def list_retired_host(cluster, etcdtui):
+    host = cluster.build_host(4)
+    host.power_off()
+    etcdtui.monitor.configure_host(host.name)
+    etcdtui.wait(60)
+    return host.name
+
+
+def test_host_that_the_running_cluster_does_not_know_is_left_out(simulate):
+    cluster, etcdtui = simulate(back_up)
+    list_retired_host(cluster, etcdtui)
+    decision = etcdtui.plan_restore().decision
+    assert sorted(node.host for node in (decision.recovery, *decision.others)) == ALL_NODES
+
+
+def test_host_without_a_member_must_be_off_while_the_api_is_down_but_is_not_missing(simulate):
+    cluster, etcdtui = simulate(lose_quorum, delays=SHORT_DELAYS)
+    retired = list_retired_host(cluster, etcdtui)
+    plan = etcdtui.plan_restore()
+    assert plan.keep_off == (NODE_3, retired) and plan.incomplete == "1 control plane node is missing"
+    assert "Redeploy with 2 of 3 members" in {step.phase for step in plan.steps}
+
+
+@CI
+def test_restore_beside_a_retired_host_is_complete_and_turns_the_guard_on(simulate):
+    cluster, etcdtui = simulate(back_up, delays=SHORT_DELAYS)
+    for name in (NODE_2, NODE_3):
+        cluster.hosts[name].is_partitioned = True
+    retired = list_retired_host(cluster, etcdtui)
+    plan = etcdtui.plan_restore()
+    user = User()
+    for name in (NODE_2, NODE_3):
+        user.at("restore", StepState.DONE, partial(setattr, cluster.hosts[name], "is_partitioned", False))
+    finished = etcdtui.complete(plan, user)
+    assert plan.keep_off == (retired,) and finished.incomplete == ""
+    assert cluster.voting_hosts == ALL_NODES and not cluster.is_guard_off
+    assert not [step for step in finished.next_steps if retired in step]
