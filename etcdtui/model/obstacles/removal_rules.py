@@ -52,7 +52,7 @@ def require_failed_target(situation: Situation) -> Iterator[Obstacle]:
     observations = collect_view_evidence(view, row.member)
     sign_of_life = next((item.description for item in observations if not item.is_down), "")
     if is_only_lagging(observations):
-        hint = f"So far {sign_of_life}. {Refusal.OPERATOR_LAGGING.step}"
+        hint = Advice(f"So far {sign_of_life}.", Refusal.OPERATOR_LAGGING.step)
         yield Obstacle(Refusal.OPERATOR_LAGGING, OPERATOR_LAG_REASON, hint)
     elif sign_of_life:
         yield Obstacle(Refusal.MEMBER_ALIVE, sign_of_life, _advise_on_live_member(view, row, observations))
