@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from etcdtui.model.cluster.operators.pool_updates import find_unpaused_pool, format_pause_command
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.model.planning.outage import Outage, estimate_race_outage, estimate_rollout_outage
 from etcdtui.model.sources.unknown import is_absent
 from etcdtui.procedures.engine.procedure import ManualCommand, Procedure
@@ -15,7 +16,8 @@ from etcdtui.text import sanitize
 
 def add_rollout_outage(procedure: Procedure, view: ClusterView) -> Procedure:
     kind = get_kind(procedure.kind)
-    race = estimate_race_outage(view) if kind.revives_node else None
+    is_renewal = has_trait(procedure.cured_cause, Trait.CERTIFICATE)
+    race = estimate_race_outage(view, opens_rollout=is_renewal) if kind.revives_node else None
     if isinstance(race, Outage):
         procedure = _advise_pause(procedure, view)
     if isinstance(procedure.outage, Outage):

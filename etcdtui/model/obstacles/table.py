@@ -7,6 +7,7 @@ that risk instead, so that two faults cannot keep each other from being cured.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from functools import partial
 
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
@@ -170,7 +171,7 @@ _RENEWAL = (
     require_restartable_peers,
     require_no_learner,
     accept_restarts(_UPDATE_OR_DELETION),
-    accept_update_beside_rollout,
+    partial(accept_update_beside_rollout, opens_rollout=True),
 )
 # The operators go on with whatever the node's fault has held back.
 _REPAIR = (warn_of_nospace_for_debug_pods, accept_update_beside_rollout)

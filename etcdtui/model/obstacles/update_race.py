@@ -17,18 +17,18 @@ from etcdtui.model.obstacles.situation import Situation
 from etcdtui.model.sources.unknown import Unknown
 
 
-def can_update_meet_rollout(view: ClusterView) -> bool | Unknown:
+def can_update_meet_rollout(view: ClusterView, *, opens_rollout: bool = False) -> bool | Unknown:
     facts, quorum = view.platform, assess_cluster_health(view).quorum
     if quorum.voters - quorum.needed >= 2:
         return False
     has_update = bool(list_updating_voters(view) or find_unpaused_pool(view))
-    if not facts.seen_etcd_operator.nodes_behind:
+    if not (opens_rollout or facts.seen_etcd_operator.nodes_behind):
         return facts.etcd_operator if has_update and isinstance(facts.etcd_operator, Unknown) else False
     return has_update or (facts.pools if isinstance(facts.pools, Unknown) else False)
 
 
-def accept_update_beside_rollout(situation: Situation) -> Iterator[Obstacle]:
+def accept_update_beside_rollout(situation: Situation, *, opens_rollout: bool = False) -> Iterator[Obstacle]:
     """If a source was not read, the plan's outage is unknown, and names it."""
-    if can_update_meet_rollout(situation.view) is True:
+    if can_update_meet_rollout(situation.view, opens_rollout=opens_rollout) is True:
         reason = "an etcd rollout and an update of the nodes can take two members down at once"
         yield Obstacle(Refusal.OUTAGE, reason, kind=ObstacleKind.RISK, acceptance=OUTAGE_ACCEPTANCE)

@@ -9,7 +9,6 @@ from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.operators.needed_restarts import count_restarts_without_quorum
 from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE  # noqa: F401
 from etcdtui.model.obstacles.update_race import can_update_meet_rollout
 from etcdtui.model.sources.unknown import Unknown
 
@@ -62,9 +61,9 @@ def estimate_rollout_outage(view: ClusterView, *, may_regain_quorum: bool) -> Ou
     return Outage(count * RESTART_OUTAGE_SECONDS, "in all, during the open rollout") if count else None
 
 
-def estimate_race_outage(view: ClusterView) -> Outage | Unknown | None:
-    can_meet = can_update_meet_rollout(view)
+def estimate_race_outage(view: ClusterView, *, opens_rollout: bool = False) -> Outage | Unknown | None:
+    can_meet = can_update_meet_rollout(view, opens_rollout=opens_rollout)
     if isinstance(can_meet, Unknown):
         return can_meet
-    when = "if the update reboots a node during the open rollout"
+    when = "if the update reboots a node during the rollout"
     return Outage(RESTART_OUTAGE_SECONDS, when) if can_meet else None

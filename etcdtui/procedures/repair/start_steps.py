@@ -14,10 +14,10 @@ from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.obstacles.obstacle import Action, find_blocker
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE, Action, find_blocker
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.obstacles.votes import is_reported_corrupt
-from etcdtui.model.planning.outage import OUTAGE_PHRASE, RESTART_OUTAGE_SECONDS, Outage
+from etcdtui.model.planning.outage import RESTART_OUTAGE_SECONDS, Outage
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.host import repair_scripts

@@ -17,8 +17,8 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
-from etcdtui.model.obstacles.obstacle import Action
-from etcdtui.model.planning.outage import OUTAGE_LABEL, OUTAGE_PHRASE, describe_outage
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE, Action
+from etcdtui.model.planning.outage import OUTAGE_LABEL, describe_outage
 from etcdtui.model.sources.unknown import is_absent, list_unknown
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.cluster_checks import describe_api_wait
@@ -151,9 +151,8 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
         yield Condition("no outage", _check_no_outage_by_machine(decisions), emptied, reconfirm=gate)
 
 
-def _forecast_own_outage(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
-    forecast = forecast_deletion(context.view(), decisions, is_guard_doubted=is_guard_doubted(context))
-    return forecast if forecast and forecast.cause else None
+def _forecast_outage(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
+    return forecast_deletion(context.view(), decisions, is_guard_doubted=is_guard_doubted(context))
 
 
 @deferred
@@ -163,7 +162,7 @@ def _check_no_outage(context: StepContext, decisions: Sequence[ReplaceDecision])
     facts = context.view().platform
     if unknown := list_unknown(facts.etcd_operator, facts.nodes):
         return refuse_as_unknown(describe_api_wait(unknown[0]))
-    if forecast := _forecast_own_outage(context, decisions):
+    if forecast := _forecast_outage(context, decisions):
         return CheckResult(False, forecast.cause, code=Refusal.OUTAGE)
     return CheckResult(True, "No rollout can reach the voters.")
 
@@ -179,7 +178,7 @@ def _check_no_outage_by_machine(context: StepContext, decisions: Sequence[Replac
 
 @deferred
 def _make_outage_gate(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Gate:
-    forecast = _forecast_own_outage(context, decisions)
+    forecast = _forecast_outage(context, decisions)
     if forecast is None:
         return Gate(GateKind.CONFIRM, prompt="No outage is expected any more. Continue?")
     return Gate(

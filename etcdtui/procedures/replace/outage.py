@@ -10,13 +10,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.operators.pool_updates import list_updating_voters
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.planning.outage import OUTAGE_PHRASE, REBOOT_OUTAGE_SECONDS, RESTART_OUTAGE_SECONDS, Outage
-from etcdtui.model.planning.risks import AcceptableRisk
+from etcdtui.model.planning.outage import REBOOT_OUTAGE_SECONDS, RESTART_OUTAGE_SECONDS, Outage
 from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
 from etcdtui.openshift.machine_placement import has_static_address
 from etcdtui.openshift.releases import get_release_features
@@ -28,15 +26,10 @@ _AFTER_REMOVAL = "once the old node is removed"
 
 @dataclass(frozen=True, slots=True)
 class Forecast:
-    """``cause`` is set if the replacement itself brings the outage about, which the user has to accept."""
+    """An outage that the user has to accept. ``cause`` is one or more sentences."""
 
     outage: Outage
-    cause: str = ""
-
-    @property
-    def risks(self) -> tuple[AcceptableRisk, ...]:
-        risk = AcceptableRisk(Refusal.OUTAGE, "Accept the outage", self.cause, OUTAGE_PHRASE)
-        return (risk,) if self.cause else ()
+    cause: str
 
 
 def list_remaining_voters(decisions: Sequence[ReplaceDecision]) -> list[str]:
@@ -74,9 +67,10 @@ def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> 
     if not first.keeps_node_for_successor and (forecast := forecast_deletion(view, decisions)):
         return forecast
     if names := _name_updating_voters(view):
+        outage = _estimate_reboot(names)
         if any(node.name not in voters for node in get_seen(view.platform.nodes, ())):
-            return Forecast(Outage(REBOOT_OUTAGE_SECONDS, f"if the update has already drained {names}"))
-        return Forecast(_estimate_reboot(names))
+            outage = Outage(REBOOT_OUTAGE_SECONDS, f"if {names} reboots before the rollout has ended")
+        return Forecast(outage, f"The update of {names} has begun, and a pause does not stop its reboot.")
     return None
 
 
@@ -123,7 +117,7 @@ def forecast_deletion(
         return None
     seconds = len(voters) * RESTART_OUTAGE_SECONDS
     if not others and not first.has_member:
-        return Forecast(Outage(seconds, "in all, during the open rollout")) if is_open else None
+        return Forecast(Outage(seconds, "in all, during the open rollout"), reason) if is_open else None
     cause = f"{reason} The operator will restart the last voters"
     if first.needs_successor and others and first.platform.rebuild is not MachineReplacement.MACHINE_SET:
         cause += ", unless a host with another name registers first"

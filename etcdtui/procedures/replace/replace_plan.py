@@ -24,7 +24,7 @@ from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.obstacles.membership_rules import find_addition_blocker
-from etcdtui.model.planning.risks import list_risks
+from etcdtui.model.planning.risks import list_risks, make_outage_risk
 from etcdtui.model.sources.unknown import is_absent
 from etcdtui.openshift.bare_metal.fields import is_same_bmc
 from etcdtui.openshift.json_values import text_at
@@ -170,7 +170,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     replacement = Replacement(
         decisions,
         backup_decision,
-        (*risks, *(forecast.risks if forecast else ())),
+        (*risks, make_outage_risk(forecast.cause)) if forecast else risks,
         no_backup_reason,
         forecast.outage if forecast else None,
         pool_steps.list_pools_to_pause(view, decisions),

@@ -12,7 +12,7 @@ from etcdtui.lab.object_store import SECRETS
 from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.membership.members import Member
-from etcdtui.model.planning.outage import OUTAGE_PHRASE
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.openshift.operators import list_node_secret_names
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.repair import start_steps

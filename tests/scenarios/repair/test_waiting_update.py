@@ -69,6 +69,15 @@ def test_outage_needs_its_phrase_before_any_change(simulate, request_):
     assert first.gate.phrase == OUTAGE_PHRASE and not first.confirmed_with_plan
 
 
+def test_renewal_needs_the_phrase_beside_an_update_because_it_opens_a_rollout(simulate):
+    cluster, etcdtui = simulate(release="4.19")
+    inject(cluster, "expired", NODE_3)
+    cluster.start_pool_update()
+    etcdtui.wait(60)
+    plan = etcdtui.plan(REPAIR)
+    assert plan.get_step("accept outage").gate.phrase == OUTAGE_PHRASE and isinstance(plan.outage, Outage)
+
+
 def test_yes_flag_does_not_accept_the_outage(simulate):
     cluster, etcdtui = stop_kubelet(simulate)
     output = run_command(cluster, etcdtui.directory, f"fix {NODE_3} --yes")

@@ -20,7 +20,8 @@ from etcdtui.model.cluster.operators.quorum_guard import (
     find_blocked_node,
 )
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.planning.outage import OUTAGE_PHRASE, estimate_rollout_outage
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
+from etcdtui.model.planning.outage import estimate_rollout_outage
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.monitoring.diagnoses import diagnose_members

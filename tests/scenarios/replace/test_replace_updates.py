@@ -10,7 +10,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.pool_updates import format_pause_command
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity
-from etcdtui.model.planning.outage import OUTAGE_PHRASE
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest

@@ -7,7 +7,7 @@ from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.planning.outage import OUTAGE_PHRASE
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.jobs.job_follower import CommandOutcome, describe_command_failure
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
