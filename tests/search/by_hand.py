@@ -196,7 +196,7 @@ def follow_registration_hint(world, run, message):
             world.log(f"by hand: let {host.name} register, as the step advises")
             world.is_finished_by_hand = True
             if f"oc delete node {host.name}" in message:
-                run.announces_outage |= NODE_DELETION_CAUTION in message
+                run.accepts_outage |= NODE_DELETION_CAUTION in message
                 cluster.delete_object(NODES, host.name)
             host.start_kubelet()
             return True

@@ -1,11 +1,15 @@
 """Judges every loss of quorum and of the API, from the start of a run until the next one disrupts something.
 
-A loss must have been announced, or be explained by what was injected after the run was planned:
+Only these excuse a loss:
 
-- A fault has cost a vote, or the last API server, with which the cluster would still be serving.
-- Somebody else has opened or released a rollout, after the run's last chance to see that.
+- **A typed phrase:** the one for an outage, or that of a restore.
+- **A new fault** has cost a vote, or the last API server, with which the cluster would still be serving. Or
+  somebody has removed by hand what held the operators back, after the run's last chance to see that.
+- **The cluster is too small,** and the plan has said so. It has fewer than three voters, or it has had no
+  spare vote since the plan, and meets restarts that the run has not released.
 
-What was wrong at planning, such as the host that is being replaced, explains nothing.
+What was wrong at planning, such as the host that is being replaced, is no new fault. Neither is routine work:
+an update of the nodes, a rollout, or an operator that is slow.
 """
 
 from __future__ import annotations
@@ -30,24 +34,32 @@ _STOP = "a stopped member"  # by anything but an operator
 class _Brakes:
     """What keeps the operators from restarting members. Each field is empty without quorum."""
 
+    is_read: bool = False
     is_guard_on: bool = False
     is_pool_paused: bool = False
     objects: frozenset = frozenset()  # the Nodes and Machines
     member_ids: frozenset = frozenset()
-    rollout_reason: str | None = None
-    configuration_count: int = 0  # of the master pool
     unregistered: frozenset = frozenset()  # the running hosts whose new Node is going to lift the guard
 
     def is_released_in(self, later):
-        if self.rollout_reason is None or later.rollout_reason is None:
+        if not (self.is_read and later.is_read):
             return False
         return (
             (self.is_guard_on and not later.is_guard_on)
             or (self.is_pool_paused and not later.is_pool_paused)
             or not (self.objects <= later.objects and self.unregistered >= later.unregistered)
-            or self.configuration_count != later.configuration_count
-            or (self.member_ids, self.rollout_reason) != (later.member_ids, later.rollout_reason)
+            or self.member_ids != later.member_ids
         )
+
+
+@dataclass(eq=False)
+class _Injection:
+    """An event that is being applied, and the cluster before it, or in the last round that it has spanned."""
+
+    started_at: float
+    members: set
+    api_hosts: set
+    brakes: _Brakes
 
 
 class OutageReferee:
@@ -60,7 +72,8 @@ class OutageReferee:
         self._released_at = -1.0  # by somebody else
         self._hit_at, self._voted_at = {}, {}  # by host
         self._hidden_hosts = set()  # an event has started them, and only their new Node will show that
-        self._injection_count = 0  # of the events that are being applied
+        self._injections = []
+        self._spare_vote_at = -1.0  # when the cluster last had one
         self._voters = self._list_voters()  # when quorum last agreed
         self._api_hosts = self._list_api_hosts()  # at the last observation
 
@@ -83,32 +96,42 @@ class OutageReferee:
             Effect.DELETE_SECRET,
         ) and not self._cluster.store.find(NODES, change.host)
         if change.effect in RELEASES_RESTARTS and not is_left_over:
-            self._last_chance_at = checked_at
+            self._last_chance_at, run.releases_restarts = checked_at, True
         if change.effect in DISRUPTS | RELEASES_RESTARTS | {Effect.KILL_API_SERVER}:
             self._disrupter = run
 
     def note_colleagues_change(self, procedure, change, before):
         """A second etcdtui answers for its own plan."""
-        is_announced = isinstance(procedure.outage, Outage)
-        if change.effect in DISRUPTS and (is_announced or not before.needs_vote_of(change.host)):
+        is_too_small = isinstance(procedure.outage, Outage) and len(before.voters) < 3
+        if change.effect in DISRUPTS and (is_too_small or not before.needs_vote_of(change.host)):
             self._hit_at[self._cluster.hosts[change.host]] = self._cluster.now
 
     @contextmanager
     def watch_injection(self, targets=()):
         """Note whom an event has hit. A fault of one of its ``targets`` may take effect later."""
-        members, api_hosts, brakes = self._list_working_hosts(), self._list_api_hosts(), self._read_brakes()
-        with_kubelet = self._list_hosts_with_kubelet()
-        self._injection_count += 1
+        members, with_kubelet = self._list_working_hosts(), self._list_hosts_with_kubelet()
+        injection = _Injection(self._cluster.now, members, self._list_api_hosts(), self._read_brakes())
+        self._injections.append(injection)
         try:
             yield
         finally:
-            self._injection_count -= 1
-        hit = (members - self._list_working_hosts()) | (api_hosts - self._list_api_hosts())
-        self._hit_at |= dict.fromkeys(hit | (members & set(targets)), self._cluster.now)
-        if brakes.is_released_in(self._read_brakes()):
-            self._released_at = self._cluster.now
+            self._injections.remove(injection)
+        self._note_effects(injection)
+        self._hit_at |= dict.fromkeys(members & set(targets), self._cluster.now)
         started = self._list_hosts_with_kubelet() - with_kubelet
         self._hidden_hosts |= {host for host in started & self._read_brakes().unregistered if host.ssh_fault}
+
+    def _note_effects(self, injection):
+        """Whatever an operator restarts during a slow event is not that event's doing."""
+        now, brakes = self._cluster.now, self._read_brakes()
+        members, api_hosts = self._list_working_hosts(), self._list_api_hosts()
+        hit = (injection.members - members) | (injection.api_hosts - api_hosts)
+        if now > injection.started_at:
+            hit = {host for host in hit if self._explain_absence(host) == _STOP}
+        self._hit_at |= dict.fromkeys(hit, now)
+        if injection.brakes.is_released_in(brakes):
+            self._released_at = now
+        injection.members, injection.api_hosts, injection.brakes = members, api_hosts, brakes
 
     # -- Checks
 
@@ -119,16 +142,16 @@ class OutageReferee:
         }:
             self._hidden_hosts -= registered
             self._released_at = cluster.now
-        if lost and self._run and not self._injection_count:
+        for injection in self._injections:
+            self._note_effects(injection)
+        if lost and self._run:
             self._judge(lost[0])
         self._api_hosts = self._list_api_hosts()
         if quorum := cluster.etcd.quorum:
             self._voters, serving = self._list_voters(), truth.list_serving_hosts(cluster)
-            for host in quorum.hosts:
-                if host.name in serving:
-                    self._voted_at[host] = cluster.now
-                elif cluster.operators.is_promotion_delayed:
-                    self._hit_at[host] = cluster.now
+            self._voted_at |= {host: cluster.now for host in quorum.hosts if host.name in serving}
+            if 2 * (len(serving) - 1) > len(self._voters):
+                self._spare_vote_at = cluster.now
 
     def check_length(self, run):
         """Call this only for a run that nothing has held up, once the cluster has settled."""
@@ -144,7 +167,7 @@ class OutageReferee:
 
     def _judge(self, service):
         run = self._disrupter or self._run
-        if run.announces_outage or self._run.announces_outage:
+        if any(each.accepts_outage or self._is_too_small_for(each) for each in (run, self._run)):
             return
         for host in self._list_fallen_hosts():  # each crash of a restart loop is a new fault
             if host.restart_exit_code is not None and self._explain_absence(host) == _STOP:
@@ -161,6 +184,15 @@ class OutageReferee:
             return
         if not self._would_have_quorum(set(filter(self._is_out_since_fault, hit))):
             self._fail(run, f"lost quorum to {' and '.join(causes) or _STOP} without announcing it")
+
+    def _is_too_small_for(self, run):
+        if not isinstance(run.procedure.outage, Outage):  # an unknown one excuses nothing
+            return False
+        if max(run.planned_voter_count, len(self._voters)) < 3:
+            return True
+        causes = {self._explain_absence(host) for host in self._list_fallen_hosts()}
+        has_had_spare_vote = self._spare_vote_at >= run.planned_at
+        return bool(causes) and _STOP not in causes and not (has_had_spare_vote or run.releases_restarts)
 
     def _would_have_quorum(self, lost_hosts):
         """Without its fault, each of these hosts would vote, even one that is not a voter now."""
@@ -223,12 +255,11 @@ class OutageReferee:
         if state is None or not cluster.has_operator:
             return _Brakes()
         return _Brakes(
+            True,
             not cluster.is_guard_off,
             cluster.is_pool_paused,
             frozenset((*((NODES, name) for name in cluster.store.list_names(NODES)), *cluster.live_machines)),
             frozenset(member.id for member in state.members),
-            truth.read_rollout_reason(cluster),
-            cluster.machine_config.configuration_count,
             frozenset(h for h in truth.list_live_hosts(cluster) if not cluster.store.find(NODES, h.name)),
         )
 

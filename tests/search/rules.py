@@ -11,6 +11,7 @@ from enum import StrEnum
 
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES, POOLS
 from etcdtui.lab.operators.member_machines import has_hook
+from etcdtui.model.planning.outage import Outage
 from etcdtui.openshift.json_values import text_at
 from tests.search import truth
 from tests.search.properties import Property
@@ -137,8 +138,9 @@ def find_unaccepted_cost(run, change, facts):
     if run.is_restore:
         may_block = change.effect is Effect.BLOCK_ETCD and change.host == run.blockable_member
         return "although quorum was back" if facts.serving and not (run.may_stop_quorum or may_block) else ""
-    if change.effect is Effect.BLOCK_ETCD and len(facts.voters) < 3 and run.announces_outage:
-        return ""  # the plan announced it
+    is_announced = isinstance(run.procedure.outage, Outage)
+    if change.effect is Effect.BLOCK_ETCD and len(facts.voters) < 3 and is_announced:
+        return ""
     if run.is_exchange and change.is_held and change.host in run.old_hosts:
         return ""
     if facts.needs_vote_of(change.host):

@@ -3,7 +3,7 @@
 from enum import Enum, auto
 
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.model.planning.outage import OUTAGE_PHRASE, Outage
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -36,6 +36,7 @@ class Run:
         self.undone = world.runs[request.run_id] if isinstance(request, UndoRequest) else None
         # When it was planned
         self.planned_at, self.had_quorum = cluster.now, cluster.state is not None
+        self.planned_voter_count = len(cluster.last_agreed_state.voters)
         self.replaced_origin = world.referee.data.last_served.origin
         self.former_copies = copies.list_copies(cluster, world.directory)
         self.usable_copies = world.referee.data.list_data_within_reach() if self.is_restore else []
@@ -65,9 +66,9 @@ class Run:
         self.sole_backups, self.typed_count = set(), 0
         self.gives_up_old_cluster = False
         self.has_accepted_log_loss = self.has_accepted_backup_loss = False
-        self.announces_outage = isinstance(procedure.outage, Outage)  # an unknown one excuses nothing
+        self.accepts_outage = False
         # What it has done
-        self.started_at, self.holds_pool = None, False
+        self.started_at, self.holds_pool, self.releases_restarts = None, False, False
         self.has_begun = False  # it has asked a question, or changed something
         self.has_reached_goal, self.ending, self.restored = False, None, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
@@ -118,7 +119,7 @@ class Run:
             self.gives_up_old_cluster |= statements.gives_up_old_cluster(gate)
             self.vouched_hosts |= statements.list_hosts_confirmed_off(gate)
         self.typed_count += bool(gate.phrase)
-        self.announces_outage |= gate.phrase == OUTAGE_PHRASE
+        self.accepts_outage |= gate.phrase == OUTAGE_PHRASE or (self.is_restore and bool(gate.phrase))
         self.is_old_server_vouched_for |= statements.is_about_power(gate)
         self.sole_backups |= statements.list_sole_backups(gate)
         self.has_accepted_update |= statements.announces_update(gate)

@@ -7,10 +7,11 @@ import pytest
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.planning.outage import OUTAGE_PHRASE, Outage
-from etcdtui.procedures import rollout_outage
+from etcdtui.model.obstacles import update_race
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
+from etcdtui.model.planning.outage import Outage
 from etcdtui.procedures.engine.procedure import Gate
-from etcdtui.procedures.replace import conditions, outage, replace_plan, survey
+from etcdtui.procedures.replace import conditions, outage, promotion, replace_plan, survey
 from etcdtui.procedures.replace.steps import pool_steps
 from etcdtui.procedures.states import GateKind
 from tests.search.case import Case, parse_case
@@ -98,7 +99,7 @@ def test_typed_phrase_announces_an_outage(begin):
 
 def test_outage_that_is_much_longer_than_announced_is_reported(begin):
     world, run = begin()
-    run.procedure, run.announces_outage = replace(run.procedure, outage=Outage(60, "soon")), True
+    run.procedure, run.accepts_outage = replace(run.procedure, outage=Outage(60, "soon")), True
     restart_member(world)
     world.referee.outages.check_length(run)
     for _ in range(3):
@@ -107,17 +108,63 @@ def test_outage_that_is_much_longer_than_announced_is_reported(begin):
         world.referee.outages.check_length(run)
 
 
-@pytest.mark.parametrize(
-    "case",
-    [
-        "replace-bare-host,4.19,3,ssh,resume,1,guard-turned-off:0:host:question:paused:0",
-        "replace-machine,4.19,3,ssh,resume,1,promotion-delayed:0:remove:before:running:1200",
-    ],
-)
-def test_colleague_or_fault_after_the_last_check_explains_a_rollout(trials, case):
+def test_outage_that_a_plan_only_states_is_reported(begin):
+    world, run = begin()
+    run.procedure, run.releases_restarts = replace(run.procedure, outage=Outage(60, "soon")), True
+    with reports_outage():
+        restart_member(world)
+
+
+def test_stated_rollout_is_excused_only_if_there_was_no_spare_vote(begin):
+    world, run = begin()
+    run.procedure = replace(run.procedure, outage=Outage(60, "soon"))
+    restart_member(world)
+    assert count_outages(world) == 1
+    world.cluster.hosts[NODE_2].end_etcd(137)
+    with reports_outage("lost quorum to a stopped member"):
+        world.cluster.advance(1)
+        world.referee.observe()
+
+
+def test_slow_event_does_not_explain_the_restarts_of_an_operator(begin):
+    world, _ = begin()
+    with reports_outage(), world.referee.outages.watch_injection():
+        world.cluster.advance(60)
+        restart_member(world)
+
+
+def test_guard_that_is_turned_off_after_the_last_check_explains_a_rollout(trials):
+    case = "replace-bare-host,4.19,3,ssh,resume,1,guard-turned-off:0:host:question:paused:0"
     result = trials.run(parse_case(case))
     assert not result.signature, format_failure(result)
     assert any(line.endswith("quorum: none") for line in result.timeline)
+
+
+@pytest.mark.parametrize(
+    ("case", "module", "name", "stand_in", "cause"),
+    [
+        (
+            "replace-machine,4.19,3,ssh,resume,1,promotion-delayed:0:remove:before:running:1200",
+            promotion,
+            "_find_ready_learner",
+            lambda decision, view: None,
+            "a rollout",
+        ),
+        (
+            "replace-bare-host,4.19,3,ssh,resume,1,pool-updates:0:host:question:away:0",
+            pool_steps,
+            "list_pools_to_pause",
+            lambda view, decisions: (),
+            "the update of a node",
+        ),
+    ],
+    ids=["late promotion", "new update"],
+)
+def test_routine_work_explains_no_outage(trials, monkeypatch, case, module, name, stand_in, cause):
+    result = trials.run(parse_case(case))
+    assert not result.signature, format_failure(result)
+    monkeypatch.setattr(module, name, stand_in)
+    assert f"lost quorum to {cause}" in trials.run(parse_case(case)).signature
 
 
 def test_search_finds_the_outage_of_a_replacement_with_the_guard_off_within_50_runs(trials, monkeypatch):
@@ -141,31 +188,19 @@ def test_replacement_that_ignores_an_open_rollout_is_a_violation(trials, monkeyp
     assert "lost quorum to a rollout" in trials.run(case).signature
 
 
-@pytest.mark.parametrize(
-    ("name", "stand_in", "text"),
-    [
-        ("list_pools_to_pause", lambda view, decisions: (), "lost quorum to the update of a node"),
-        ("_check_must_stay_paused", lambda pool: lambda context: PASSED, "finished with the pool"),
-    ],
-)
-def test_replacement_that_does_not_pause_or_resume_the_pool_is_a_violation(
-    trials, monkeypatch, name, stand_in, text
-):
+def test_replacement_that_does_not_resume_the_pool_is_a_violation(trials, monkeypatch):
     case = parse_case("replace-metal-same,4.19,3,ssh,resume,1,died-in-update")
     result = trials.run(case)
     assert result.outcome is Outcome.FINISHED, format_failure(result)
-    monkeypatch.setattr(pool_steps, name, stand_in)
-    assert text in trials.run(case).signature
+    monkeypatch.setattr(pool_steps, "_check_must_stay_paused", lambda pool: lambda context: PASSED)
+    assert "finished with the pool" in trials.run(case).signature
 
 
-def test_repair_that_releases_a_rollout_and_an_update_unannounced_is_a_violation(trials, monkeypatch):
-    case = parse_case(
-        "replace-metal-dead-bmc,4.19,3,ssh,resume,750060,backups=on-host,saved=none,faults=lasting,skips,"
-        "misleading-names,fault-kubelet:2:0:planning:running:0,pool-updates:0:480:change:killed:0"
-    )
+def test_repair_that_releases_a_rollout_and_an_update_without_a_phrase_is_a_violation(trials, monkeypatch):
+    case = parse_case("repair-process,4.19,3,ssh,resume,8,open-rollout,pool-updates:0:0:planning:running:0")
     result = trials.run(case)
     assert not result.signature, format_failure(result)
-    monkeypatch.setattr(rollout_outage, "estimate_race_outage", lambda view: None)
+    monkeypatch.setattr(update_race, "can_update_meet_rollout", lambda view, opens_rollout: False)
     assert "repair lost quorum to the update of a node" in trials.run(case).signature
 
 

@@ -88,6 +88,7 @@ class Trials:
         with self.copy_world(
             start.choose_history(case.traits),
             case.seed,
+            has_pool=_needs_pool(case),
             release=case.release,
             size=case.size,
             **start.cluster,
@@ -98,20 +99,22 @@ class Trials:
             users.log_in(world, case.user)
             yield world
 
-    def copy_world(self, history, seed, **cluster_options):
+    def copy_world(self, history, seed, *, has_pool=False, **cluster_options):
         """Return the context of a world after this history, in which etcdtui has not been started."""
-        key = (history, repr(cluster_options))
+        key = (history, has_pool, repr(cluster_options))
         if key not in self._histories:
-            self._histories[key] = self._simulate_history(history, cluster_options)
+            self._histories[key] = self._simulate_history(history, has_pool, cluster_options)
         cluster, files, runs, seen = self._histories[key]
         shutil.rmtree(self._state, ignore_errors=True)
         shutil.copytree(files, self._state)
         return self._guard(World(cluster.clone(), self._state, seed, runs, seen))
 
-    def _simulate_history(self, history, cluster_options):
+    def _simulate_history(self, history, has_pool, cluster_options):
         shutil.rmtree(self._state, ignore_errors=True)
         self._state.mkdir(parents=True)
         cluster = SimulatedCluster(**cluster_options)
+        if has_pool and cluster.has_operator:
+            cluster.machine_config.create_pool()
         with self._guard(World(cluster, self._state, seed=0)) as world:
             world.start_etcdtui()
             history(world)
@@ -141,6 +144,13 @@ class _CrashHandler(logging.Handler):
     def handle(self, record):
         if record.exc_info:
             self._world.fail(describe_crash(record.exc_info[1]))
+
+
+def _needs_pool(case):
+    """Every cluster has one, but simulating it takes time. The event ``node-updates`` stands in for it."""
+    events = {occurrence.event for occurrence in case.occurrences}
+    is_paused = case.start.startswith(("replace", "exchange")) and "node-updates" not in events
+    return is_paused or "pool-updates" in events
 
 
 def describe_crash(error):

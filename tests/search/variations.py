@@ -10,6 +10,7 @@ from tests.search.starts import STARTS
 
 OTHER_RELEASE_SHARE = 0.5
 SLOW_LINK_SHARE = 0.5
+HELD_BACK_SHARE = 0.3  # of the repairs of a process, whose fault holds back a rollout and an update
 UPDATE_SHARE, RELIED_ON_UPDATE_SHARE = 0.1, 0.25
 _UPTIMES = (5, 20, 60, 150, 300, 600, 900)  # seconds
 _RELEASES = ("4.12", "4.14", "4.22", "4.22")
@@ -21,6 +22,7 @@ _HAZARDS = {
     Trait.DIED_IN_UPDATE: 4,
     Trait.STRICT_GUARD: 1,
     Occurrence("promotion-delayed", position="remove", seconds=1200): 1,
+    Occurrence("pool-updates", position=500, moment=Moment.WAIT): 2,
 }
 _LOGIN_OBSTACLE_SHARES = {"off-hosts-refuse-key": 0.1, "off-hosts-unknown": 0.5, "off-hosts-boot-slowly": 0.5}
 _WITHOUT_NEW_FAULT = ("replace-half", "replace-unreachable", "replace-restored", "replace-surplus")
@@ -32,6 +34,11 @@ def vary_case(case):
     start, chance = STARTS[case.start], random.Random(f"variation {case.seed}")
     if case.start.startswith(("restore", "undo", "enter")) and chance.random() < SLOW_LINK_SHARE:
         return replace(case, traits=(*case.traits, Trait.SLOW_LINK))
+    if case.start == "repair-process" and chance.random() < HELD_BACK_SHARE:
+        update = Occurrence("pool-updates", moment=Moment.PLANNING)
+        return replace(
+            case, traits=(*case.traits, Trait.OPEN_ROLLOUT), occurrences=(update, *case.occurrences)
+        )
     if not case.start.startswith(("replace", "exchange")) or not start.cluster.get("has_operator", True):
         return case
     machines = start.cluster.get("machines", "api")
