@@ -7,6 +7,7 @@ import os
 import re
 from pathlib import Path
 
+from etcdtui.local_files import get_xdg_directory
 from etcdtui.model.backups.file_names import make_safe_name
 
 
@@ -20,14 +21,14 @@ def get_user_name() -> str:
 
 def get_config_path() -> Path:
     """Return ``~/.config/etcdtui/clusters.toml``, honouring XDG_CONFIG_HOME."""
-    return _get_xdg_directory("XDG_CONFIG_HOME", ".config") / "clusters.toml"
+    return get_xdg_directory("XDG_CONFIG_HOME", ".config") / "clusters.toml"
 
 
 def get_state_directory() -> Path:
     """Return the directory for journals and inventories: ``~/.local/state/etcdtui``, honouring
     XDG_STATE_HOME.
     """
-    return _get_xdg_directory("XDG_STATE_HOME", ".local/state")
+    return get_xdg_directory("XDG_STATE_HOME", ".local/state")
 
 
 def get_backups_directory(cluster: str) -> Path:
@@ -36,10 +37,4 @@ def get_backups_directory(cluster: str) -> Path:
     """
     # A leading dot is replaced, so that the name is neither hidden nor "..".
     directory_name = re.sub(r"^\.", "_", make_safe_name(cluster)) or "_"
-    return _get_xdg_directory("XDG_DATA_HOME", ".local/share") / "backups" / directory_name
-
-
-def _get_xdg_directory(variable: str, fallback: str) -> Path:
-    configured = os.environ.get(variable)
-    base = Path(configured) if configured and os.path.isabs(configured) else Path.home() / fallback
-    return base / "etcdtui"
+    return get_xdg_directory("XDG_DATA_HOME", ".local/share") / "backups" / directory_name

@@ -86,6 +86,16 @@ class BackupStore(Protocol):
     def name(self) -> str:
         """The store's name in the configuration."""
 
+    @property
+    def privacy_advice(self) -> str:
+        """How to keep everybody else from reading the store, as a sentence without its full stop."""
+
+    def is_public(self, name: str) -> bool | None:
+        """Return whether everybody can read the object ``name``, or could once it exists.
+
+        Returns None if the answer shows nothing about an object that does not exist yet.
+        """
+
     def put(
         self,
         file: Path,

@@ -7,6 +7,7 @@ import hashlib
 import os
 import stat
 import sys
+import tempfile
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,6 +22,7 @@ from etcdtui.local_files import (
     PartialFile,
     ProgressMeter,
     TransferCallback,
+    get_xdg_directory,
     is_fully_written,
     make_file_error,
     require_free_space,
@@ -39,6 +41,7 @@ from etcdtui.stores.base import (
     make_upload_cancelled_error,
     read_file_blocks,
 )
+from etcdtui.stores.mounts import require_mounted
 from etcdtui.text import sanitize
 
 
@@ -50,23 +53,49 @@ class DirectorySettings:
     mounted: MountPoint | None = None  # the directory itself or one of its parents
 
     def open(self, name: str, environ: Mapping[str, str]) -> DirectoryStore:
-        return DirectoryStore(name, self.path, mount_point=self.mounted)
+        state_directory = get_xdg_directory("XDG_STATE_HOME", ".local/state", environ)
+        return DirectoryStore(name, self.path, mount_point=self.mounted, state_directory=state_directory)
 
 
 class DirectoryStore:
     """Stores objects as files with mode 0600 in ``directory``.
 
     The directory must already exist, because its absence may mean that the share is not mounted.
-    ``mount_point`` is a required mount point at or above it, other than the root, or None to skip that check.
+    ``mount_point`` is a required mount point at or above it, other than the root. Mounts that the system
+    has configured are required too, as are those that were seen before and noted in ``state_directory``.
     """
 
-    def __init__(self, name: str, directory: Path, *, mount_point: Path | None = None) -> None:
+    privacy_advice = "Mount the share with private modes, such as file_mode=0600,dir_mode=0700"
+
+    def __init__(
+        self,
+        name: str,
+        directory: Path,
+        *,
+        mount_point: Path | None = None,
+        state_directory: Path | None = None,
+    ) -> None:
         self._name, self._directory, self._mount_point = name, directory, mount_point
-        self.lacks_file_modes = False  # known only after an upload
+        self._state_directory = state_directory
 
     @property
     def name(self) -> str:
         return self._name
+
+    def is_on_own_disk(self) -> bool:
+        """Return whether it is on a disk of this machine. Linux gives a share no block device."""
+        with self._convert_errors("it cannot be accessed"):
+            return os.major(self._directory.stat().st_dev) != 0
+
+    def is_public(self, name: str) -> bool:
+        """Look at the mode that a new file gets there. A share may refuse a private one, or ignore it."""
+        with self._convert_errors(f"{name} cannot be written"):
+            self._check_available()
+            nearest = next(path for path in self._get_object_path(name).parents if path.is_dir())
+            with tempfile.TemporaryFile(dir=nearest, prefix=".") as file:
+                with contextlib.suppress(OSError):
+                    os.fchmod(file.fileno(), 0o600)
+                return bool(os.fstat(file.fileno()).st_mode & stat.S_IROTH)
 
     def put(
         self,
@@ -84,7 +113,6 @@ class DirectoryStore:
             if os.path.lexists(target):
                 raise make_name_taken_error(self._name, name)
             with PartialFile(target) as partial_file:
-                self.lacks_file_modes = not partial_file.has_private_mode
                 partial_file.resume_at(0)
                 try:
                     running_digest = hashlib.sha256()
@@ -178,12 +206,13 @@ class DirectoryStore:
         return self._directory / check_object_name(name)
 
     def _check_available(self) -> None:
-        """Raise StoreFault unless the directory exists and is on the required mount, if there is one."""
+        """Raise StoreFault unless the directory exists and its share, if it has one, is mounted."""
         if not self._directory.is_dir():
             raise StoreFault(
                 f"{self._name} is unavailable: there is no directory {self._directory}.",
                 "Mount the share, or create the directory. The local copy is kept.",
             )
+        require_mounted(self._name, self._directory, self._state_directory)
         if self._mount_point is None:
             return
         mount_point = Path(os.path.realpath(self._mount_point))

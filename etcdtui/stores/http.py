@@ -116,6 +116,18 @@ class StoreHttpClient:
             content = b"".join(_read_up_to(response, MAX_RESPONSE_BYTES))
             return response.status, response.headers, content
 
+    def request_without_login(self, url: str, error_prefix: str) -> int:
+        """Return the status that anybody gets for a download from ``url``. A login page counts as 401."""
+        for _ in range(_MAX_REDIRECTS + 1):
+            with self._send("GET", url, {"User-Agent": "etcdtui"}, error_prefix) as response:
+                status, target = response.status, _find_redirect_target(url, response)
+                if status >= 500 or status in (407, 408, 429):  # nothing was decided
+                    raise make_status_error(self._name, error_prefix, status, response.reason or "", "")
+                if target is None:
+                    return 401 if status == 200 and _is_login_request(response) else status
+            url = target
+        return status
+
     @contextlib.contextmanager
     def open_response(
         self,

@@ -69,6 +69,8 @@ class NexusStore:
     contains every secret of the cluster.
     """
 
+    privacy_advice = "Turn off anonymous access, or take this repository out of the anonymous role"
+
     def __init__(
         self,
         name: str,
@@ -97,6 +99,15 @@ class NexusStore:
     @property
     def name(self) -> str:
         return self._name
+
+    def is_public(self, name: str) -> bool | None:
+        status = self._http.request_without_login(
+            self._get_object_url(name), f"Could not check who can read {self._name}"
+        )
+        # Nexus checks the permission before it looks for the file. Other servers may hide a file behind 404.
+        if 200 <= status <= 299 or (status == 404 and self._rest_url):
+            return True
+        return False if status == 401 else None
 
     def put(
         self,

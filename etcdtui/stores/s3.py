@@ -93,6 +93,8 @@ class S3Store:
     Raises ConfigError. Wrong credentials are reported only on first use.
     """
 
+    privacy_advice = "Remove anonymous access from the bucket's policy"
+
     def __init__(
         self,
         name: str,
@@ -134,6 +136,25 @@ class S3Store:
     @property
     def name(self) -> str:
         return self._name
+
+    def is_public(self, name: str) -> bool | None:
+        """Send an unsigned request. Its refusal says nothing about an object that does not exist."""
+        with self._convert_errors(f"Could not check who can read {self._name}"):
+            events = self._client.meta.events
+            unsigned = (
+                "choose-signer.s3.GetObject",
+                importlib.import_module("botocore.handlers").disable_signing,
+            )
+            events.register_first(*unsigned)
+            try:
+                self._client.get_object(**self._make_object_args(name), Range="bytes=0-0")["Body"].close()
+            except self._client.exceptions.ClientError as exc:
+                if _get_http_status(exc) not in (400, 401, 403, 404):
+                    raise
+                return None
+            finally:
+                events.unregister(*unsigned)
+        return True
 
     def put(
         self,

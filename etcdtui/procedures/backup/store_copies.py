@@ -17,7 +17,7 @@ from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.base import BackupStore, UploadedFile, UploadItem, find_matching_object, upload_and_verify
-from etcdtui.stores.directory import DirectoryStore
+from etcdtui.stores.public_access import require_private
 from etcdtui.text import format_size, join_with_and
 
 
@@ -43,6 +43,9 @@ def _upload_and_record(
     path, manifest = manifests.load_manifest(backup_paths.directory)
     configured = context.backup_locations.get_store(name)
     store = configured.open()
+    if configured.encrypt is None:
+        report.check_before_change()
+        require_private(store, backup_paths.prefix)
     items = [
         UploadItem(backup_paths.directory / file.name, f"{backup_paths.prefix}/{file.name}", file.sha256)
         for file in manifest.files
@@ -67,8 +70,6 @@ def _upload_and_record(
     total = format_size(sum(uploaded.size for uploaded in uploads))
     encrypted_note = ", encrypted" if encrypted_files else ""
     message = f"“{name}” has both files{encrypted_note} ({total}); compared by {comparison_method}."
-    if isinstance(store, DirectoryStore) and store.lacks_file_modes and not encrypted_files:
-        message += " The share has no file modes, so only its own permissions protect the snapshot there."
     return CheckResult(True, message)
 
 

@@ -22,6 +22,7 @@ from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.encryption import MAX_HEADER_BYTES, can_decrypt, encrypt_sample
 from etcdtui.stores.factory import StoreConfig, open_recipients
+from etcdtui.stores.public_access import TEST_FILE_NAME, advise_on_public_store
 from etcdtui.text import format_count
 
 JOURNAL_BYTES = 1024 * 1024  # space that the record of one run may need
@@ -107,7 +108,31 @@ def check_store(view: ClusterView, store: StoreConfig, identity: Path | None) ->
     else:
         copies = listing.value
         result = _check_store_writable(view, store)
+        if store.encryption is None and result.code not in (
+            DoctorCode.DIRECTORY_UNWRITABLE,
+            DoctorCode.DISK_FULL,
+        ):
+            result = _check_store_private(view, store, copies) or result
     return [result, check_encryption_key(store, identity, copies)]
+
+
+def _check_store_private(
+    view: ClusterView, config: StoreConfig, copies: tuple[BackupCopy, ...]
+) -> DoctorResult | None:
+    """Return a problem if everybody can read the store. An empty bucket shows that only at an upload."""
+    names = (
+        f"{file.directory}/{copy.get_stored_name(file)}" for copy in copies for file in copy.file_set.files
+    )
+    name = max(names, default=f"{make_safe_name(view.storage_name)}/{TEST_FILE_NAME}")
+    try:
+        store = config.open()
+        if not store.is_public(name):
+            return None
+    except EtcdTuiError as error:
+        message = "It is unknown who can read it."
+        return DoctorResult(Topic.STORE, DoctorCode.NO_ANSWER, message, error.hint, details=(error.message,))
+    message = "Everybody can read it, so it gets no backups."
+    return DoctorResult(Topic.STORE, DoctorCode.BAD_CONFIGURATION, message, advise_on_public_store(store))
 
 
 def _check_store_writable(view: ClusterView, store: StoreConfig) -> DoctorResult:

@@ -6,7 +6,9 @@ import contextlib
 import errno
 import hashlib
 import os
+import shlex
 import stat
+import subprocess
 import threading
 from pathlib import Path
 
@@ -14,7 +16,7 @@ import pytest
 
 from etcdtui.errors import Cancelled, ConfigError, NotAllowed, NotFound
 from etcdtui.local_files import BLOCK_BYTES, LocalFileError, TransferProgress
-from etcdtui.stores import base, directory
+from etcdtui.stores import base, directory, mounts
 from etcdtui.stores.base import (
     DigestMismatch,
     StoreFault,
@@ -26,7 +28,7 @@ from etcdtui.stores.base import (
     read_secret_variable,
     upload_and_verify,
 )
-from etcdtui.stores.directory import DirectoryStore
+from etcdtui.stores.directory import DirectorySettings, DirectoryStore
 
 DATA = os.urandom(3 * BLOCK_BYTES + 5)
 DATA_SHA256 = hashlib.sha256(DATA).hexdigest()
@@ -96,6 +98,43 @@ def test_unmounted_share_raises_store_fault(tmp_path, local_file, store_dir):
     assert not (tmp_path / "away").exists()
     with pytest.raises(StoreFault, match="nothing is mounted at"):
         DirectoryStore("nas", store_dir, mount_point=store_dir).list()
+
+
+@pytest.mark.parametrize(
+    ("file", "text"),
+    [("fstab", "# shares\nnas:/etcd {escaped} nfs noauto 0 0\n"), ("nas.mount", "[Mount]\nWhere={path}\n")],
+)
+def test_share_that_the_system_has_configured_must_be_mounted(tmp_path, monkeypatch, file, text):
+    share = tmp_path / "my nas"
+    (share / "etcd").mkdir(parents=True)
+    (tmp_path / "link").symlink_to(share / "etcd")
+    escaped = str(share).replace(" ", r"\040")
+    (tmp_path / file).write_text(text.format(path=share, escaped=escaped))
+    monkeypatch.setattr(mounts, "FSTAB", tmp_path / "fstab")
+    monkeypatch.setattr(mounts, "UNIT_DIRECTORY", tmp_path)
+    monkeypatch.setattr(mounts, "MOUNT_TABLE", tmp_path / "mounts")
+    stores = [DirectoryStore("nas", path) for path in (share, share / "etcd", tmp_path / "link")]
+    for store in stores:
+        with pytest.raises(StoreFault, match="nothing is mounted at"):
+            store.list("prod")
+    assert DirectoryStore("disk", tmp_path).list("prod") == []
+    (tmp_path / "mounts").write_text(f"nas:/etcd {escaped} nfs4 rw 0 0\n")
+    assert [store.list("prod") for store in stores] == [[], [], []]
+
+
+def test_share_that_was_mounted_by_hand_is_missed_until_its_record_is_removed(
+    tmp_path, store_dir, monkeypatch
+):
+    def list_store():
+        return DirectorySettings(store_dir).open("nas", {"XDG_STATE_HOME": str(tmp_path)}).list()
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os.path, "ismount", lambda path: path in (store_dir, Path("/")))
+        assert list_store() == []
+    with pytest.raises(StoreFault, match="nothing is mounted at") as caught:
+        list_store()
+    subprocess.run(shlex.split(caught.value.hint[caught.value.hint.index("rmdir") :]), check=True)
+    assert list_store() == []
 
 
 def test_store_must_be_on_the_configured_mount_point(tmp_path, store_dir, monkeypatch):
@@ -325,14 +364,14 @@ def test_upload_succeeds_on_a_share_with_only_basic_calls(
         fail_call(monkeypatch, call, error_number)
     monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((0,) * 10))
     store.put(local_file, "a/x", DATA_SHA256)
-    assert (store_dir / "a/x").read_bytes() == DATA and store.lacks_file_modes
+    assert (store_dir / "a/x").read_bytes() == DATA
 
 
-@pytest.mark.parametrize("mode", [0o600, 0o755])
-def test_share_that_silently_ignores_modes_is_recognised(store, local_file, monkeypatch, mode):
+@pytest.mark.parametrize("mode", [0o600, 0o660, 0o755])
+def test_share_that_ignores_modes_is_public_if_others_can_read(store, store_dir, monkeypatch, mode):
     monkeypatch.setattr(os, "fchmod", lambda fd, _: os.chmod(fd, mode))
-    store.put(local_file, "x", DATA_SHA256)
-    assert store.lacks_file_modes == (mode == 0o755)
+    assert store.is_public("a/x") == (mode == 0o755)
+    assert not list(store_dir.iterdir())
 
 
 @pytest.mark.parametrize("call", ["mkdir", "fchmod", "fsync"])

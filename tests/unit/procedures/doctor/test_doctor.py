@@ -45,6 +45,7 @@ from etcdtui.stores.factory import Encryption, StoreConfig
 from etcdtui.stores.nexus import NexusSettings
 from tests.support.backups.local_backups import write_local_copy
 from tests.support.clusters.views import make_healthy_view, make_host_view
+from tests.support.http_servers import QuietHandler, serve
 
 CONFIG = ClusterConfig("prod", kubeconfig="", ssh=SshOptions(user="core"))
 NAS = Location(LocationKind.STORE, "nas")
@@ -338,8 +339,29 @@ def test_suggested_command_for_a_missing_rehearsal_depends_on_the_backup_locatio
     assert check_backups(view)[-1].commands[0][1] == first_command
 
 
-def test_remote_store_is_not_reported_writable_without_an_upload(tmp_path):
-    store, empty = StoreConfig("nas", NexusSettings("https://nexus.invalid/repository/x")), Reading((), NIGHT)
+class AnonymousHandler(QuietHandler):
+    def do_GET(self):
+        self.respond(self.server.status)
+
+
+@pytest.fixture
+def nexus():
+    with serve(AnonymousHandler) as server:
+        server.status = 401
+        server.store = StoreConfig("nas", NexusSettings(f"http://{server.address}/repository/x", plain=True))
+        yield server
+
+
+def test_store_that_everybody_can_read_is_a_problem_unless_it_is_encrypted(nexus):
+    nexus.status, view = 404, make_view(store=Reading((), NIGHT))
+    result, _ = check_store(view, nexus.store, None)
+    assert result.code is DoctorCode.BAD_CONFIGURATION and "anonymous access" in result.remedy
+    encrypted = replace(nexus.store, encryption=Encryption(("age1",)))
+    assert check_store(view, encrypted, None)[0].code is DoctorCode.NEEDS_WRITE
+
+
+def test_remote_store_is_not_reported_writable_without_an_upload(tmp_path, nexus):
+    store, empty = nexus.store, Reading((), NIGHT)
     results = check_store(make_view(store=empty), store, None)
     assert (results[0].code, choose_exit_code(results)) == (DoctorCode.NEEDS_WRITE, 0)
     lacking = check_store(make_view(make_local_copy(tmp_path, JULY), store=empty), store, None)[0]
