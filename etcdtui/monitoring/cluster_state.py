@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.copy_readings import CopyReading
-from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.control_plane_size import AbandonedExchange, apply_abandoned_exchanges
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
@@ -31,6 +31,7 @@ from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.hosts.own_machine import mark_locations_on_host
 from etcdtui.monitoring.metric_recording import record_endpoint_metrics
 
 if TYPE_CHECKING:
@@ -127,6 +128,7 @@ class ClusterState:
         self._stored_openshift = ClusterVersion()
         self._copy_readings: tuple[CopyReading, ...] = ()
         self._locations: dict[Location, LocationView] = {}
+        self._own_locations = frozenset({LOCAL_MACHINE})  # those on this machine's disks
         self._probes: Mapping[int, MemberProbeResult] = {}
         self._network = NetworkSurvey()
         self._api_caches: CacheSurvey | None = None
@@ -155,10 +157,11 @@ class ClusterState:
         logins = [login for status in statuses if (login := status.pending_login)]
         with self._lock:
             names = {host.former_name or host.name: host.name for host in self._hosts.values()}
+            now = self.clock()
             view = ClusterView(
                 name=self._own_name or self._settings.name,
                 former_name=self._settings.name if self._own_name else "",
-                now=self.clock(),
+                now=now,
                 members=self._members,
                 endpoints=tuple(self._endpoints.values()),
                 hosts=tuple(self._hosts.values()),
@@ -175,7 +178,9 @@ class ClusterState:
                 started=self._started,
                 read_only=self._settings.read_only,
                 hints=get_hint_style(),
-                locations=tuple(self._locations.values()),
+                locations=mark_locations_on_host(
+                    self._locations.values(), self._own_locations, self._hosts.values(), now
+                ),
                 max_backup_age=self._settings.max_backup_age,
                 copy_readings=self._copy_readings,
                 stored_openshift=self._stored_openshift,
@@ -453,6 +458,11 @@ class ClusterState:
         with self._lock:
             self._locations.setdefault(location, LocationView(location))
         self._notify()
+
+    def add_own_location(self, location: Location) -> None:
+        """Note that a store is on a disk of this machine."""
+        with self._lock:
+            self._own_locations |= {location}
 
     def record_listing(self, location: Location, copies: tuple[BackupCopy, ...]) -> None:
         """Record the backups in a location. The listener is not notified if nothing has changed."""

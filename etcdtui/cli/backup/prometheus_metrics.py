@@ -63,7 +63,9 @@ def format_backup_metrics(view: ClusterView, *, success: bool | None = None) -> 
     former_names = {Location(LocationKind.HOST, host.name): host.former_name for host in view.hosts}
     for location, is_listed in _list_locations(view):
         place = former_names.get(location) or location.name
-        labels = {"cluster": view.storage_name, "place": place, "kind": location.kind.value}
+        # The alerts take every other kind for a copy off the cluster.
+        kind = LocationKind.HOST if location.is_on_cluster else location.kind
+        labels = {"cluster": view.storage_name, "place": place, "kind": kind.value}
         add_sample("etcdtui_backup_place_listed", int(is_listed), **labels)
         last_verified = _find_last_verified(view, location)
         if last_verified is not None and last_verified.taken_at is not None:

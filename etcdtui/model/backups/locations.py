@@ -50,7 +50,8 @@ class Location:
     """A backup location.
 
     ``name`` is the host or the store, or "here" for this machine. It is what files, JSON and metrics have,
-    whereas people see ``label`` or ``phrase``. ``on_host`` means that this machine is a host of the cluster.
+    whereas people see ``label`` or ``phrase``. ``on_host`` means that it is on this machine, which is a host
+    of the cluster.
     """
 
     kind: LocationKind

@@ -43,6 +43,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.base import BackupStore, StoreFault
+from etcdtui.stores.directory import DirectoryStore
 
 PUBLISH_INTERVAL = 2.0  # seconds between updates of the view while manifests are being read
 MANIFEST_READ_TIMEOUT = 12.0  # seconds for one batch of manifests from a host
@@ -217,6 +218,8 @@ class StoreWatcher(LocationWatcher):
         if self._store is None:
             self._store = self._open_store()
         files = self._list_files(self._store)
+        if isinstance(self._store, DirectoryStore) and self._store.is_on_own_disk():
+            self.state.add_own_location(self.location)
         manifests = sorted(filter(is_manifest, files), key=lambda file: file.directory, reverse=True)
         cached = self._manifests.keys() - self._failed_manifests
         self._manifests = {file: self._manifests[file] for file in manifests if file in cached}

@@ -33,6 +33,7 @@ from etcdtui.model.membership.members import Member, MemberList
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
+from etcdtui.monitoring.hosts import own_machine
 from etcdtui.monitoring.watchers.backup_watchers import (
     BackupWatchers,
     HostManifestsWatcher,
@@ -111,6 +112,31 @@ class TestLocalBackups:
         (copy,) = list_copies(state)
         assert copy.is_verified and copy.file_set.directory == str(directory) and copy.file_set.host == "here"
         assert state.view().known_backups[0].is_off_cluster
+
+    @pytest.mark.parametrize(
+        ("name", "booted_earlier_by", "is_on_cluster"),
+        [("m1.example.com", 0, True), ("m1", None, True), ("m1", 3600, False), ("m2", 0, False)],
+        ids=["this machine", "not read yet", "namesake", "container on this machine"],
+    )
+    def test_copies_on_a_host_of_the_cluster_are_not_off_it(
+        self, tmp_path, monkeypatch, name, booted_earlier_by, is_on_cluster
+    ):
+        monkeypatch.setattr(own_machine.socket, "gethostname", lambda: "m1")
+        monkeypatch.setattr(own_machine, "UPTIME_FILE", tmp_path / "uptime")
+        monkeypatch.setattr(DirectoryStore, "is_on_own_disk", lambda _: True)
+        (tmp_path / "uptime").write_text("500.25 900.00\n")
+        write_backup_files(tmp_path / "prod" / f"{STAMP}-m1")
+        state = make_state()
+        poll_once(LocalBackupsWatcher(tmp_path / "prod", state))
+        poll_once(StoreWatcher("disk", "prod", lambda: DirectoryStore("disk", tmp_path), state))
+        state.add_host(name, "192.0.2.1")  # hosts may be discovered after the listing
+        if booted_earlier_by is not None:
+            facts = HostFacts(name, booted_at=time.time() - 500 - booted_earlier_by)
+            state.update_host(
+                name, lambda host: replace(host, facts=host.facts.with_value(facts, time.time()))
+            )
+        (backup,) = state.view().known_backups
+        assert [copy.location.is_on_cluster for copy in backup.copies] == [is_on_cluster] * 2
 
     def test_only_this_clusters_backups_are_listed_from_an_old_backup_directory(self, tmp_path):
         def write_backup(host: str, **changes: Any) -> Path:
