@@ -32,7 +32,8 @@ DEFAULT_MAX_AGE_HOURS = 24.0
 class BackupsConfig:
     """The settings for backups on this machine. ``max_age`` is in hours, and an empty rule keeps everything.
 
-    ``age_identity`` is the identity file for stores that have none of their own.
+    Only the hosts have a default rule, in ``procedures.backup.spare_copies``. ``age_identity`` is the
+    identity file for stores that have none of their own.
     """
 
     directory: Path = Path()

@@ -10,7 +10,7 @@ from tests.search.case import parse_case
 def test_pruning_that_removes_the_newest_backup_is_a_violation(trials, monkeypatch):
     def select_everything(view, *arguments):
         copies = (copy for backup in view.known_backups for copy in backup.copies)
-        return tuple(prune_steps.PruneCandidate(copy, "") for copy in copies), []
+        return tuple(prune_steps.PruneCandidate(copy, "") for copy in copies), [], ""
 
     monkeypatch.setattr(prune_steps, "select_removable", select_everything)
     result = trials.run(parse_case("leadership,4.19,3,ssh,resume,1,own-timer-backs-up:0:0:before:running:0"))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import json
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -24,7 +23,7 @@ from etcdtui.cli.session import (
     run_to_completion,
 )
 from etcdtui.cli.terminal_output import print_warning, print_wrapped, wrap_for_terminal
-from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.next_step import NextStepKind
 
@@ -232,9 +231,6 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
     from etcdtui.procedures.backup.prune_steps import make_rule_lookup
     from etcdtui.procedures.states import Ending
 
-    if all(rule.is_empty for rule in _list_retention_rules(config)):
-        message = f"{config.name} has no retention rule, so no backups were removed."
-        raise ConfigError(message, "Set keep in clusters.toml, or pass --keep.")
     with open_cluster(config) as (cluster, operations):
         cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
         try:
@@ -247,10 +243,12 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
         )
         finished = run_headless(console, operations.run)
         get_rule = make_rule_lookup(cluster.backup_locations)
+        # With no rule at all, only the hosts are pruned, and that depends on every location.
+        has_rule = any(not rule.is_empty for rule in cluster.backup_locations.rules)
         listing_errors = [
             message
             for location, message in backups_text.iter_listing_errors(cluster.view())
-            if not get_rule(location).is_empty
+            if not (has_rule and get_rule(location).is_empty)
         ]
         for message in listing_errors:
             print_warning(f"{message} Nothing was removed there.")
@@ -260,11 +258,6 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
             return EXIT_FAILED if listing_errors else EXIT_OK
         needs_confirmation = finished.ending is Ending.CANCELLED and not yes
         return EXIT_PARTIAL if needs_confirmation else EXIT_FAILED
-
-
-def _list_retention_rules(config: ClusterConfig) -> Iterator[RetentionRule]:
-    yield from (config.backups.keep, config.backups.keep_on_hosts)
-    yield from (store.keep for store in config.stores)
 
 
 def _warn_about_interrupted_runs(operations: Operations) -> None:

@@ -137,6 +137,11 @@ class Manifest:
         return any(check.name == EXTERNAL_CHECK for check in self.checks)
 
     @property
+    def is_taken_by_etcdtui(self) -> bool:
+        """Only the run that takes a backup knows etcd's version. One that is merely copied has none."""
+        return bool(self.etcd_version)
+
+    @property
     def openshift(self) -> ClusterVersion:
         return ClusterVersion(self.openshift_id, self.openshift_version)
 

@@ -41,6 +41,7 @@ from etcdtui.procedures.backup.second_node import (
     get_copied_node,
     make_second_node_steps,
 )
+from etcdtui.procedures.backup.spare_copies import may_exceed_default
 from etcdtui.procedures.backup.store_copies import make_upload_change, upload_to_store
 from etcdtui.procedures.backup.transfer_times import add_transfer_times, summarise_transfer_times
 from etcdtui.procedures.engine.changes import StepChange
@@ -164,6 +165,7 @@ def plan_backup(
         backup.stamp
         for backup in group_files_into_sets(file for file in host_files if file.directory == directory)
     ]
+    has_rule = any(not rule.is_empty for rule in locations.rules)
     decision = BackupDecision(
         host=best.host.name,
         layout=layout,
@@ -172,7 +174,7 @@ def plan_backup(
         in_use=status.db_in_use if status else 0,
         newest=max(existing_stamps, default=""),
         stores=tuple(store_names),
-        thin=not force and any(not rule.is_empty for rule in locations.rules),
+        thin=not force and (has_rule or may_exceed_default(view, best.host.name)),
         rules=Retention.from_locations(locations),
         forced=force,
         client_url=best.health.endpoint.url if force and best.health.endpoint else "",
@@ -308,7 +310,11 @@ def _suggest_remedy(obstacle: host_selection.HostObstacle, layout: Layout) -> st
                 ShellCommand(shlex.join(("sudo", layout.backup_script, "/home/core/diverged"))),
             )
         case host_selection.HostObstacle.DISK_SPACE:
-            return f"Remove old backups there, or change layout.backups. {MANUAL_REMOVAL_CAUTION}"
+            return Advice(
+                f"Free space there, or set layout.backups to another disk. {MANUAL_REMOVAL_CAUTION} "
+                "To remove the old backups that the hosts can spare:",
+                format_cli_command("prune", "--yes"),
+            )
         case host_selection.HostObstacle.ROOT_ACCESS:
             return "Give the login user passwordless sudo there, as OpenShift does for core."
         case host_selection.HostObstacle.SSH:
@@ -472,11 +478,11 @@ def make_copy_steps(decision: BackupDecision, probes: EarlyProbes | None = None)
 def _make_final_steps(
     cluster: str, decision: BackupDecision, pruner: Pruner, probes: EarlyProbes
 ) -> tuple[Step, ...]:
-    """Make the steps that prune old backups, if there are retention rules, and report the result."""
+    """Make the steps that prune old backups, if there may be any, and report the result."""
     prune_step = Step(
         key="thin",
         title="Remove old backups",
-        explanation="The configured retention rules apply. The last verified backup is always kept.",
+        explanation="The retention rules apply. The last verified backup is always kept.",
         action=LocalWork(pruner.remove_confirmed),
         gate=Gate(GateKind.CONFIRM, prompt="The backups to be removed are listed first.", optional=True),
         make_gate=pruner.make_gate,

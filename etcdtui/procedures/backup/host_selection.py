@@ -24,6 +24,7 @@ from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.operators.open_items import format_redeployment_command
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, DiskSpace, HostFacts
+from etcdtui.model.cluster.storage.disk_forecast import MIN_FREE_FRACTION
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.diagnosis.slowness.next_leader import is_slow_or_overloaded
@@ -36,6 +37,7 @@ from etcdtui.text import format_duration, format_milliseconds, format_size, join
 
 RESERVE_BYTES = 100 * 1024 * 1024  # must stay free, in addition to twice the database size
 MIN_FREE_INODES = 16
+_KUBELET_MOUNT_POINTS = ("/", "/sysroot", "/var")
 MAX_CLOCK_OFFSET_SECONDS = 300.0
 STABLE_UPTIME_SECONDS = 120.0  # a member counts as stable after this uptime
 # This many failures among the recent reads count as an outage. A single read may fail by chance.
@@ -83,6 +85,23 @@ def compute_required_bytes(view: ClusterView) -> int:
         endpoint.status.value.db_size for endpoint in view.endpoints if endpoint.status.value is not None
     ]
     return 2 * max(sizes, default=0) + RESERVE_BYTES
+
+
+def compute_protected_bytes(facts: HostFacts) -> int:
+    """Return the free space that no backup may take, because the kubelet would evict pods.
+
+    A disk that the user has set aside for backups has no such limit.
+    """
+    disk = _get_backup_disk(facts)
+    data_path = facts.data_disk.path if facts.data_disk else ""
+    if disk is None or disk.path not in (*_KUBELET_MOUNT_POINTS, data_path):
+        return 0
+    return int(disk.total * MIN_FREE_FRACTION)
+
+
+def _get_backup_disk(facts: HostFacts) -> DiskSpace | None:
+    """etcd's own pod shows only the data disk, which usually holds the backups, too."""
+    return facts.backup_disk if facts.has_host_access else facts.data_disk
 
 
 def is_member_silent(view: ClusterView, host: str) -> bool:
@@ -422,16 +441,18 @@ def find_backup_disk(
     facts: HostFacts, host: HostView, layout: Layout, required_bytes: int
 ) -> DiskSpace | UnsuitableHost:
     """Return the disk for the backup if it has enough space, or the reason why the host is unsuitable."""
-    # etcd's own pod shows only the data disk, which usually holds the backups, too.
     directory = layout.resolve(layout.backups)
-    disk = facts.backup_disk if facts.has_host_access else facts.data_disk
+    disk = _get_backup_disk(facts)
     if disk is None:
         return UnsuitableHost(f"the free disk space for {directory} on {host.name} is unknown")
+    shortage = f"{host.name} has only {format_size(disk.free)} free on {disk.path} for {directory}"
     if disk.free < required_bytes:
-        free = f"only {format_size(disk.free)} free on {disk.path} for {directory}"
-        return UnsuitableHost(
-            f"{host.name} has {free}, but {format_size(required_bytes)} is needed", HostObstacle.DISK_SPACE
-        )
+        reason = f"{shortage}, but {format_size(required_bytes)} is needed"
+        return UnsuitableHost(reason, HostObstacle.DISK_SPACE)
+    # The backup itself takes half of what is required.
+    if disk.free < (needed_bytes := compute_protected_bytes(facts) + required_bytes // 2):
+        reason = f"{shortage}, but {format_size(needed_bytes)} is needed so that the kubelet evicts no pods"
+        return UnsuitableHost(reason, HostObstacle.DISK_SPACE)
     if disk.inodes_free is not None and disk.inodes_free < MIN_FREE_INODES:
         reason = f"the filesystem {disk.path} on {host.name} has run out of inodes"
         return UnsuitableHost(reason, HostObstacle.DISK_SPACE)

@@ -90,7 +90,7 @@ def _find_newest_copies(
             continue
         usable = [copy for copy in backup.copies if copy.is_usable]
         read = [copy for copy in usable if _can_be_compared(copy)]
-        damaged = [copy for copy in read if not _has_verified_contents(copy)]
+        damaged = [copy for copy in read if not has_verified_contents(copy)]
         leaving = [copy for copy in usable if copy not in damaged and get_copy_key(copy) in keys]
         staying = [copy for copy in usable if copy not in damaged and copy not in leaving]
         staying = [copy for copy in staying if copy.location not in unavailable]
@@ -111,7 +111,7 @@ def _can_be_compared(copy: BackupCopy) -> bool:
     return copy.location == LOCAL_MACHINE and copy.is_verified and not copy.encrypted
 
 
-def _has_verified_contents(copy: BackupCopy) -> bool:
+def has_verified_contents(copy: BackupCopy) -> bool:
     """A manifest and matching sizes only show that the files were intact once."""
     assert copy.manifest is not None
     try:

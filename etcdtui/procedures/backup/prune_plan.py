@@ -5,12 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from etcdtui.errors import NotAllowed
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.decision import Retention
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, Pruner, require_clocks_in_sync
+from etcdtui.procedures.backup.spare_copies import DEFAULT_HOST_RULE
 from etcdtui.procedures.engine.procedure import Gate, LabelledLines, LocalWork, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
@@ -38,16 +37,10 @@ class PruneRequest:
 
 
 def plan_prune(view: ClusterView, locations: BackupLocations, *, procedure_id: str) -> Procedure:
-    """Plan to remove old backups from every location that has a rule.
+    """Plan to remove old backups from the hosts, and from every other location that has a rule.
 
-    Raises NotAllowed if there is no rule, or if the age of the backups is uncertain.
+    Raises NotAllowed if the age of the backups is uncertain.
     """
-    if all(rule.is_empty for rule in locations.rules):
-        raise NotAllowed(
-            f"{view.name} has no retention rule, so no backups are removed.",
-            "Set keep in clusters.toml, or pass --keep.",
-            code=Refusal.NOTHING_TO_DO,
-        )
     require_clocks_in_sync(view, locations)
     return build(procedure_id, view.name, PruneDecision(Retention.from_locations(locations)))
 
@@ -83,11 +76,13 @@ def _summarise_rules(rules: Retention) -> LabelledLines:
     """Return one summary line for each location that has a rule."""
     stores = {f"“{name}”": rule for name, rule in rules.stores.items()}
     rules_by_location = {"This machine": rules.here, "Hosts": rules.hosts, **stores}
-    return tuple(
+    lines = tuple(
         (location, f"keep {_describe_rule(rule)}")
         for location, rule in rules_by_location.items()
         if not rule.is_empty
     )
+    default = f"keep {_describe_rule(DEFAULT_HOST_RULE)}, and all that have no copy off the cluster"
+    return (*lines, ("Hosts", default)) if rules.hosts.is_empty else lines
 
 
 def _describe_rule(rule: RetentionRule) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -45,6 +45,7 @@ from etcdtui.procedures.backup.needed_copies import (
     get_copy_key,
 )
 from etcdtui.procedures.backup.open_runs import are_locks_awaited, are_locks_unread
+from etcdtui.procedures.backup.spare_copies import DEFAULT_HOST_RULE, find_unspared_copies
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.procedure import (
     Condition,
@@ -83,10 +84,11 @@ _BACKUP_FILE_PATTERN = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class PruneCandidate:
-    """A backup to remove from one location, and the reason."""
+    """A backup to remove from one location, and the reason. Removing one that ``is_spare`` loses nothing."""
 
     copy: BackupCopy
     reason: str
+    is_spare: bool = False
 
     @property
     def key(self) -> tuple[str, str, str]:
@@ -111,13 +113,22 @@ def make_rule_lookup(locations: BackupLocations) -> Callable[[Location], Retenti
 def apply_retention_rules(
     view: ClusterView, locations: BackupLocations, now: float
 ) -> Mapping[Location, RetentionResult]:
-    """Decide what to keep and what to remove in each location that has a rule and can be listed."""
-    get_rule = make_rule_lookup(locations)
+    """Decide what to keep and what to remove in each location that has a rule and can be listed.
+
+    Hosts always have one. Their default is only for backups that etcdtui has taken itself.
+    """
+    has_default = locations.rule_on_hosts.is_empty
+    get_rule = make_rule_lookup(
+        replace(locations, rule_on_hosts=DEFAULT_HOST_RULE) if has_default else locations
+    )
     cluster = get_cluster_identity(view)
     unavailable = _find_unlisted(view)
     candidates_by_location: dict[Location, list[RetentionCandidate]] = {}
     for backup in view.known_backups:
         for copy in backup.copies:
+            is_own = copy.manifest is not None and copy.manifest.is_taken_by_etcdtui
+            if has_default and copy.location.is_host and not is_own:
+                continue
             if not (backup.is_pre_update or _is_managed_elsewhere(view, locations, copy)):
                 candidate = _make_retention_candidate(backup, copy, cluster)
                 candidates_by_location.setdefault(copy.location, []).append(candidate)
@@ -221,8 +232,8 @@ def _determine_origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
 
 def select_removable(
     view: ClusterView, locations: BackupLocations, now: float, runs: Iterable[RunRecord]
-) -> tuple[tuple[PruneCandidate, ...], list[NeededCopy]]:
-    """Return what to remove, and the copies that are kept although they are past their retention.
+) -> tuple[tuple[PruneCandidate, ...], list[NeededCopy], str]:
+    """Return what to remove, the expired copies that are still needed, and why the hosts spare no others.
 
     Backups come by location and newest first, and then manifests without files.
     """
@@ -231,10 +242,26 @@ def select_removable(
         for outcome in apply_retention_rules(view, locations, now).values()
         for ruling in outcome.delete
     ]
+    unspared_note = ""
+    if locations.rule_on_hosts.is_empty:
+        expired, unspared_note = _drop_unspared(view, expired)
     needed = find_needed_copies(view, [candidate.copy for candidate in expired], runs)
     needed_keys = {get_copy_key(entry.copy) for entry in needed}
     backups = (candidate for candidate in expired if get_copy_key(candidate.copy) not in needed_keys)
-    return (*backups, *_find_orphaned_manifests(view, locations)), needed
+    return (*backups, *_find_orphaned_manifests(view, locations)), needed, unspared_note
+
+
+def _drop_unspared(view: ClusterView, expired: Sequence[PruneCandidate]) -> tuple[list[PruneCandidate], str]:
+    on_hosts = [candidate for candidate in expired if candidate.copy.location.is_host]
+    elsewhere = [candidate for candidate in expired if not candidate.copy.location.is_host]
+    unspared, note = find_unspared_copies(
+        view,
+        [candidate.copy for candidate in on_hosts],
+        [candidate.copy for candidate in elsewhere],
+        _find_unlisted(view),
+    )
+    spare = [replace(candidate, is_spare=True) for candidate in on_hosts if candidate.copy not in unspared]
+    return spare + elsewhere, note
 
 
 def _find_orphaned_manifests(view: ClusterView, locations: BackupLocations) -> Iterator[PruneCandidate]:
@@ -303,13 +330,14 @@ class Pruner:
         """Return the gate that lists what will be removed.
 
         No question is asked if there is nothing to remove, or if that cannot be determined. The step's action
-        reports those cases.
+        reports those cases. Nor does a backup ask about spare copies, or a timer without --yes would fill the
+        disks.
         """
         removable: tuple[PruneCandidate, ...] = ()
         with suppress(NotAllowed):
             removable, exempt_note = self._find_removable(context)
         self._confirmed_keys = frozenset(candidate.key for candidate in removable)
-        if not removable:
+        if all(candidate.is_spare and self._optional for candidate in removable):
             return Gate()
         total = format_size(sum(candidate.copy.file_set.size for candidate in removable))
         prompt = f"Remove {format_count(len(removable), 'old backup')} ({total})? This cannot be undone."
@@ -382,7 +410,9 @@ class Pruner:
         view = context.refresh_backup_listings(LISTING_TIMEOUT)
         require_clocks_in_sync(view, locations)
         _require_local_listing(view)
-        removable, needed = select_removable(view, locations, context.now(), context.list_runs())
+        removable, needed, unspared_note = select_removable(
+            view, locations, context.now(), context.list_runs()
+        )
         # After a backup, pruning is a side issue, and the only host may be rebooting already.
         if not self._optional and are_locks_awaited(view) and any(entry.run for entry in needed):
             raise NotAllowed(
@@ -390,7 +420,11 @@ class Pruner:
                 advise_on_connection(view),
                 code=Refusal.STALE_DATA,
             )
-        notes = [*describe_needed_backups(needed), _describe_kept_backups(view, locations, context.now())]
+        notes = [
+            *describe_needed_backups(needed),
+            unspared_note,
+            _describe_kept_backups(view, locations, context.now()),
+        ]
         if removable and are_locks_unread(view):
             notes.append("Without SSH, it was not checked whether a colleague is restoring a backup.")
         return removable, " ".join(filter(None, notes))

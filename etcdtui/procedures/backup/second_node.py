@@ -166,15 +166,19 @@ def _copy_to_second_node(
     with lock_directory(backup_paths.directory):
         path, manifest = manifests.load_manifest(backup_paths.directory)
         total = sum(file.size for file in manifest.files)
-        # Require only half the space that the plan did, because an interrupted attempt may have copied part
-        # of it.
-        required_bytes = total + host_selection.RESERVE_BYTES
+        # Use a separate directory, because backups from different hosts may have the same file names.
+        remote_directory = f"{layout.resolve(layout.backups)}/{backup_paths.directory.name}"
         view = context.refresh_view(REFRESH_TIMEOUT)
+        # An interrupted attempt may have copied a part.
+        copied = sum(
+            backup.size
+            for backup in view.backups
+            if (backup.host, backup.directory) == (host, remote_directory)
+        )
+        required_bytes = 2 * max(total - copied, 0) + host_selection.RESERVE_BYTES
         problem = _describe_unsuitable_host(view, host, layout, required_bytes)
         if problem:
             return CheckResult(False, f"{problem}.")
-        # Use a separate directory, because backups from different hosts may have the same file names.
-        remote_directory = f"{layout.resolve(layout.backups)}/{backup_paths.directory.name}"
         copy_to_host(
             context.runner(host),
             layout.sudo,

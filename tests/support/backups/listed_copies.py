@@ -111,5 +111,5 @@ def make_forced_copy(location: Location, day: int) -> BackupCopy:
 
 
 def list_removable_backups(view, locations, now, runs=()):
-    removable, _ = select_removable(view, locations, now, runs)
+    removable, *_ = select_removable(view, locations, now, runs)
     return removable

@@ -168,7 +168,6 @@ address = "127.0.0.1"
     ("args", "code", "expected"),
     [
         (("backup", "--store", "nas"), 64, "There is no store nas. None is configured."),
-        (("prune",), 64, "prod has no retention rule"),
         (("verify", "n" * 256), 2, "File name too long"),
         (("backup",), 2, "cannot be"),
         (("prune", "--keep", "1"), 2, "cannot be"),

@@ -20,6 +20,7 @@ from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.openshift.script_errors import ETCDCTL_BUSY_ERROR
 from etcdtui.procedures.backup import verify_on_host
 from etcdtui.procedures.backup.forced_backup import build_forced_backup_script
+from etcdtui.procedures.backup.host_selection import compute_protected_bytes
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
@@ -183,7 +184,8 @@ def _check_backup_impossible(
     free_bytes = 0
     if host_report is not None:
         free_bytes, _ = host_report.disks.get("folder", (0, ""))
-    required_bytes = decision.fresh.size + RESERVE_BYTES
+    protected_bytes = compute_protected_bytes(host.facts.value) if host and host.facts.value else 0
+    required_bytes = decision.fresh.size + max(RESERVE_BYTES, protected_bytes)
     if node == decision.recovery:
         # Leave enough space for the restore itself, which has priority.
         required_bytes += decision.backup.size + decision.data_size + decision.backup.snapshot.size

@@ -487,10 +487,10 @@ def test_removal_of_a_file_without_a_backup_name_is_refused(cluster: FakePruneCo
         remove_backup_copy(cluster, bad)  # type: ignore[arg-type]
 
 
-def test_prune_without_a_retention_rule_is_refused(tmp_path: Path) -> None:
+def test_prune_without_a_retention_rule_names_the_default_of_the_hosts(tmp_path: Path) -> None:
     context = FakePruneContext(tmp_path)
-    with pytest.raises(NotAllowed, match="no retention rule"):
-        prune_plan.plan_prune(make_healthy_view(), context.backup_locations, procedure_id="prune-3")
+    plan = prune_plan.plan_prune(make_healthy_view(), context.backup_locations, procedure_id="prune-3")
+    assert plan.summary == (("Hosts", "keep the newest 2, and all that have no copy off the cluster"),)
 
 
 def test_resumed_prune_uses_the_rules_that_it_started_with(cluster: FakePruneContext, tmp_path: Path) -> None:

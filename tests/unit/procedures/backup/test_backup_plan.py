@@ -288,7 +288,7 @@ class TestRefusals:
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
         text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, backup_disk=full)))
         assert "only 200M free on /var" in text and "284M is needed" in text
-        assert "Remove old backups" in text
+        assert "prune --yes" in text
 
     def test_host_with_enough_disk_space_is_chosen_when_the_others_are_full(self):
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
