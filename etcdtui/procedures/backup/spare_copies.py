@@ -46,11 +46,11 @@ def find_unspared_copies(
         unspared = [
             copy for copy in expired if not _stays_off_cluster(backups[get_copy_key(copy)], leaving_keys)
         ]
-        reason = "no verified copy stays off the cluster"
+        reason = "no verified copy stays off the cluster. To remove them anyway, set keep_on_hosts"
     if not unspared:
         return [], ""
     count = format_count(len(unspared), "old backup")
-    return unspared, f"The hosts keep {count}, because {reason}. To remove more, set keep_on_hosts."
+    return unspared, f"The hosts keep {count}, because {reason}."
 
 
 def _stays_off_cluster(backup: Backup, leaving_keys: Collection[tuple[Location, str, str]]) -> bool:
