@@ -17,8 +17,10 @@ _TEST_CONTENT = b"etcdtui has tested who can read this directory. This file can 
 
 
 def advise_on_public_store(store: BackupStore) -> str:
-    return f"{store.privacy_advice}. Or set the store's age_recipients, "
+    return (
+        f"{store.privacy_advice}. Or set the store's age_recipients, "
         "and remove any unencrypted backups from it."
+    )
 
 
 def require_private(store: BackupStore, directory: str) -> None:
