@@ -41,6 +41,7 @@ from etcdtui.procedures.restore.earlier_runs import (
     refuse_if_restore_unfinished,
 )
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
+from etcdtui.procedures.restore.steps.missing_machines import list_machine_risks
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
@@ -210,7 +211,7 @@ def make_restore_decision(
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
         merges_questions=True,
         stops_all_pods_first=True,
-        accept=candidate.risks,
+        accept=(*candidate.risks, *list_machine_risks(view, backup_files.taken)),
         renames_unreadable_data=True,
         was_down=assess_cluster(view).health.level is HealthLevel.NO_QUORUM,
     )

@@ -39,6 +39,7 @@ from etcdtui.procedures.restore.steps.checks.final_checks import (
 )
 from etcdtui.procedures.restore.steps.checks.larger_loss import ask_if_loss_grew
 from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
+from etcdtui.procedures.restore.steps.missing_machines import make_machines_steps
 from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
 from etcdtui.procedures.restore.steps.pod_start import make_pod_start_step
 from etcdtui.procedures.restore.steps.quorum_script import make_quorum_question, make_quorum_script_steps
@@ -117,7 +118,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             make_pod_start_step(decision),
         ),
         assign_phase(BRING_UP_PHASE, *bring_up_steps, *make_ovn_restart_steps(decision)),
-        assign_phase(format_redeploy_phase(decision), *rollout_steps),
+        assign_phase(format_redeploy_phase(decision), *make_machines_steps(decision), *rollout_steps),
         assign_phase(
             VERIFY_PHASE,
             *make_final_check_steps(decision),

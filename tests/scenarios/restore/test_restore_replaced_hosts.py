@@ -4,13 +4,16 @@ from functools import partial
 
 import pytest
 
-from etcdtui.lab.object_store import NODES
+from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
 from etcdtui.procedures.states import StepState
 from tests.search.by_hand import approve_requests
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
+from tests.sim.machines import build_machine
 from tests.sim.user import User
+from tests.support.procedures.replacements import REQUEST, list_phrases, make_user
 from tests.support.restore.simulated import (
     ALL_NODES,
     LATER_KEYS,
@@ -51,6 +54,26 @@ def test_undo_finishes_after_both_lost_hosts_were_replaced(simulate, release, nu
     assert read_wanted_keys(cluster.state) == LATER_KEYS
     assert cluster.voting_hosts == sorted(cluster.nodes.control_plane) == names and cluster.stays_stable()
     assert all(cluster.nodes.is_registered(cluster.hosts[name]) for name in names)
+
+
+@pytest.mark.parametrize("release", [pytest.param("4.19", marks=CI), pytest.param("4.16", marks=ALL)])
+def test_machine_that_is_newer_than_the_backup_needs_a_phrase_and_is_asked_for_at_once(simulate, release):
+    cluster, etcdtui = simulate(back_up, release=release, delays=SHORT_DELAYS)
+    (backup,) = etcdtui.wait(1).known_backups
+    inject(cluster, "machine gone", NODE_3)
+    etcdtui.wait(400)
+    etcdtui.complete(etcdtui.plan(REQUEST), make_user())
+    host = cluster.hosts["masternode4"]
+    saved = cluster.machines.find_machine(host)
+
+    def create_machine():
+        machine = cluster.create_object(MACHINES, build_machine(saved["metadata"]["name"], saved["spec"]))
+        cluster.machines.cloud.adopt_host(machine, host)
+
+    user = User().at("machines", StepState.WAITING, create_machine).answers("machines", None)
+    etcdtui.complete(etcdtui.plan_restore(backup=backup.stamp), user)
+    assert "lose new machines" in list_phrases(user)
+    assert cluster.voting_hosts == [NODE_1, NODE_2, host.name]
 
 
 def list_retired_host(cluster, etcdtui):

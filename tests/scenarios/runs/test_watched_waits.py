@@ -34,7 +34,7 @@ OTHER_GOALS = (
     *("begin", "fresh", "caches", "label", "safe", "restore", "api address", "asking", "network", "verify"),
     *("backup", "guard holds", "remove", "add", "host", "registers", "node", "machine gone", "power off"),
     *("switch off", "detach", "delete host", "available", "link", "node ref", "drained", "server off"),
-    *("clock", "room", "down", "compact*", "disarm"),
+    *("clock", "room", "down", "compact*", "disarm", "machines"),
     "ovn workers",  # these are no static pods, and have their own test
 )
 

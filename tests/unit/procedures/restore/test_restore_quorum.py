@@ -51,7 +51,7 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
         *("safe", "raise", "restore"),
         *("end api servers", "start restore pod", "etcd", "usual pod", "end restore pod"),
         *("end api servers again", "start usual pod", "usual etcd", "nospace", "start api server", "api"),
-        *("api address", "asking", "approve client", "nodes", "approve serving"),
+        *("api address", "former nodes", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
     ]
