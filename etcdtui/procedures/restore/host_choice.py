@@ -16,6 +16,7 @@ from etcdtui.model.cluster.storage.surviving_data import (
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.obstacles.obstacle import Action, find_blocker
 from etcdtui.model.planning.risks import AcceptableRisk
+from etcdtui.openshift.containers import list_foreign_pods
 from etcdtui.openshift.restore_scripts import (
     HostReport,
     InstalledRestoreScript,
@@ -29,6 +30,7 @@ from etcdtui.procedures.restore.host_obstacles import (
     make_refusal,
     require_stoppable_hosts,
 )
+from etcdtui.procedures.restore.surveying.foreign_pods import list_foreign_pod_risks
 from etcdtui.procedures.restore.surveying.own_hosts import has_left
 from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
 from etcdtui.text import format_size, join_with_and
@@ -96,7 +98,12 @@ def assess_hosts(
 def has_own_fault(view: ClusterView, candidate: RecoveryHostCandidate) -> bool:
     """Return whether the restore may fail on this host, although nothing rules it out."""
     has_read_errors = candidate.survivor is not None and candidate.survivor.has_read_errors
-    return has_read_errors or bool(list_host_obstacles(view, candidate.host, Action.RESTORE))
+    has_foreign_pods = bool(
+        list_foreign_pods(candidate.report.containers, candidate.script.traits.containers)
+    )
+    return (
+        has_read_errors or has_foreign_pods or bool(list_host_obstacles(view, candidate.host, Action.RESTORE))
+    )
 
 
 def find_hosts_by_name(view: ClusterView, name: str | None) -> list[HostView]:
@@ -166,6 +173,7 @@ def require_recovery_host(survey: Survey, host: HostView, sizes: tuple[int, int]
             code=Refusal.NO_HOST,
         )
     risks = list_host_risks(view, list_restore_obstacles(view, host.name))
+    risks += list_foreign_pod_risks(host.name, report, script.traits.containers)
     return RecoveryHostCandidate(host, report, script, survivor, risks)
 
 

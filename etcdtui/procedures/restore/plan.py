@@ -44,7 +44,6 @@ from etcdtui.procedures.restore.step_order import make_backup_restore_steps, mak
 from etcdtui.procedures.restore.steps.missing_machines import list_machine_risks
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
-from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.own_hosts import has_left, is_surplus
 from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
@@ -218,10 +217,9 @@ def make_restore_decision(
 
 
 def format_restore_warning(survey: Survey, decision: RestoreTargets, advice: RestoreAdvice) -> str:
-    """Return the reasons against a restore. Unrelated pods come first, because only the plan shows them."""
+    """Return the reasons against a restore."""
     api_warning = _warn_about_token(survey.view, decision) if survey.view.api_configured else NO_API_WARNING
-    warnings = (warn_about_foreign_pods(survey, decision), api_warning, explain_why_not_recommended(advice))
-    return Advice(*warnings)
+    return Advice(api_warning, explain_why_not_recommended(advice))
 
 
 def _warn_about_token(view: ClusterView, decision: RestoreTargets) -> str:

@@ -16,6 +16,7 @@ from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.cron_backups import take_cron_backup
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
+from tests.sim.user import User
 from tests.support.objects import encrypt, make_encryption_config
 from tests.support.restore.simulated import SLOW_LINK_SPEEDS, leave_after, list_host_changes, plan_undo
 
@@ -99,3 +100,15 @@ def test_recovery_is_refused_if_the_archive_lacks_the_key_of_its_secrets(simulat
     etcdtui.take_backup()
     with pytest.raises(NotAllowed, match=MISSING):
         etcdtui.plan(RecoverRequest("", "shop"))
+
+
+@pytest.mark.parametrize("is_rotated", [False, True])
+def test_api_servers_that_keep_running_must_have_the_keys_too(simulate, install_keys, is_rotated):
+    cluster, etcdtui = simulate(release="4.19")
+    install_keys(NEW_KEY)
+    put_encrypted(cluster, SAMPLE_KEY.decode())
+    etcdtui.take_backup()
+    install_keys(OLD_KEY if is_rotated else NEW_KEY)
+    finished = etcdtui.run(etcdtui.plan_restore(), User() if is_rotated else leave_after(VERIFY))
+    assert ("lacks a key of this encrypted data" in finished.message) is is_rotated
+    assert list_host_changes(cluster) == []

@@ -6,7 +6,7 @@ import pytest
 
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
-from etcdtui.procedures.states import StepState
+from etcdtui.procedures.states import StepState, UserChoice
 from tests.search.by_hand import approve_requests
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
@@ -70,7 +70,7 @@ def test_machine_that_is_newer_than_the_backup_needs_a_phrase_and_is_asked_for_a
         machine = cluster.create_object(MACHINES, build_machine(saved["metadata"]["name"], saved["spec"]))
         cluster.machines.cloud.adopt_host(machine, host)
 
-    user = User().at("machines", StepState.WAITING, create_machine).answers("machines", None)
+    user = User().at("machines", StepState.FAILED, create_machine).answers("machines", UserChoice.WAIT)
     etcdtui.complete(etcdtui.plan_restore(backup=backup.stamp), user)
     assert "lose new machines" in list_phrases(user)
     assert cluster.voting_hosts == [NODE_1, NODE_2, host.name]

@@ -318,3 +318,15 @@ def test_script_that_no_longer_runs_does_not_block_the_undo(simulate, job_state)
         host.jobs.clear()
     etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan), leave_after("begin"))
     assert ("begin", StepState.DONE) in etcdtui.user.states
+
+
+def test_files_are_not_moved_back_beside_a_second_manifest(simulate):
+    cluster, etcdtui = simulate(STOPPED)
+    files, restore = cluster.hosts[NODE_2].files, etcdtui.prepared.plan
+    path = f"{MANIFESTS['etcd']}.bak"
+    files[path] = files[restore.decision.get_moved_manifest_path(restore.decision.recovery, "etcd")]
+    etcdtui.wait(60)
+    with pytest.raises(NotAllowed, match=path):
+        plan_undo(etcdtui, restore)
+    finished = etcdtui.resume(restore)
+    assert finished.ending is not Ending.DONE and not cluster.list_changes("cluster-restore.sh")

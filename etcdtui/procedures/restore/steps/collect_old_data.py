@@ -74,6 +74,8 @@ def _collect_old_data(
         (*old_data.archives, current_resources),
         partial(database_copies.collect_archive, context, report, decision, (verified, facts)),
     )
+    if keys_note:
+        database_copies.require_api_server_keys(context, report, decision, (verified, facts))
     backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, archive)
     warnings = _list_data_warnings(context, facts, old_data.last_revision)
     if resources is current_resources:

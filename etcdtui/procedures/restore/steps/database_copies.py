@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TypeVar
 
 from etcdtui.errors import NotAllowed, NotFound
@@ -29,6 +30,7 @@ from etcdtui.procedures.restore.steps.checks.encryption_keys import (
     require_keys,
     require_keys_on_host,
 )
+from etcdtui.procedures.restore.steps.save_resources import save_resources
 from etcdtui.procedures.restore.surveying.databases import get_database_path
 from etcdtui.procedures.restore.transfers import describe_full_verification
 from etcdtui.remote.database_check import CheckedDatabase, CheckNotRun, check_database_on_host
@@ -98,20 +100,13 @@ def collect_archive(
 
     Also return a sentence about those keys. Raises NotFound, DamagedDatabase and MissingKeys.
     """
-    source, facts = database
-
-    def try_keys(archive: Path) -> str:
-        if is_verified_in_place(decision, source):
-            return require_keys_on_host(context, decision.recovery, source.path, archive)
-        snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
-        return require_keys(snapshot, archive) if facts.may_be_encrypted else ""
 
     def verify_and_save(archive: Path, target: Path) -> tuple[ManifestFile, str]:
         verification = verify_resources(archive)
         if not verification.is_good:
             raise DamagedDatabase(verification.verdict)
         try:
-            keys_note = try_keys(archive)
+            keys_note = _try_keys(context, decision, database, archive)
         except MissingKeys as error:
             if not decision.source.needs_member_data:
                 raise
@@ -122,6 +117,44 @@ def collect_archive(
 
     target = locate_local_backup(decision, context) / decision.backup.resources.name
     return _download_and_convert(context, report, file, target, verify_and_save, download_name)
+
+
+def _try_keys(
+    context: StepContext, decision: RestoreDecision, database: tuple[OldFile, SnapshotFacts], archive: Path
+) -> str:
+    source, facts = database
+    if is_verified_in_place(decision, source):
+        return require_keys_on_host(context, decision.recovery, source.path, archive)
+    snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
+    return require_keys(snapshot, archive) if facts.may_be_encrypted else ""
+
+
+def require_api_server_keys(
+    context: StepContext, report: Reporter, decision: RestoreDecision, database: tuple[OldFile, SnapshotFacts]
+) -> None:
+    """From 4.18, the API servers keep their own keys, whatever the archive has. Raises NotAllowed."""
+    if not decision.etcd_only:
+        return
+    host = decision.recovery.host
+    save_resources(decision)(context, report)
+    with TemporaryDirectory() as directory:
+        try:
+            _download_and_convert(
+                context,
+                report,
+                OldFile(host, decision.saved_resources),
+                Path(directory, "current", "resources"),
+                lambda archive, _: _try_keys(context, decision, database, archive),
+                "keys",
+            )
+        except (MissingKeys, NotFound) as error:
+            raise NotAllowed(
+                f"The API server on {host} lacks a key of this encrypted data, and the restore script does "
+                "not install the archive's. Nothing was stopped.",
+                "Abandon this run, and restore a newer backup or recover objects from this one. Or install "
+                f"the archive's kube-apiserver files and manifest on {host}, and plan again.",
+                code=Refusal.BAD_BACKUP,
+            ) from error
 
 
 def is_verified_in_place(decision: RestoreDecision, file: OldFile) -> bool:

@@ -1,34 +1,33 @@
-"""Warnings about unrelated pods that OpenShift's scripts would wait for. No I/O.
+"""Finds the unrelated pods that OpenShift's scripts would wait for. No I/O.
 
 They find containers by name alone, and wait indefinitely until none is running.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
+from etcdtui.model.planning.risks import AcceptableRisk
 from etcdtui.openshift.containers import list_foreign_pods
 from etcdtui.openshift.restore_scripts import HostReport
-from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.text import join_with_and
 
 MAX_NAMED_PODS = 3
 
 
-def warn_about_foreign_pods(survey: Survey, decision: RestoreTargets) -> str:
-    """Return the warning for a plan, or "" if the recovery host has no such pod."""
-    host = decision.recovery.host
-    report = survey.reports.get(host)
-    containers = report.containers if isinstance(report, HostReport) else ()
-    pods = [f"{pod} on {host}" for pod in list_foreign_pods(containers, decision.waiting_pods)]
+def list_foreign_pod_risks(
+    host: str, report: HostReport, awaited: Collection[str]
+) -> tuple[AcceptableRisk, ...]:
+    """``awaited`` are the names of the containers that the host's script waits for."""
+    pods = list_foreign_pods(report.containers, awaited)
     if not pods:
-        return ""
-    return (
-        f"OpenShift's scripts will wait indefinitely for {describe_pods(pods)}, whose containers are named "
-        "like the control plane's. Move such pods to other nodes first. If the API is down, you will have "
-        "to stop those containers yourself while a script waits."
+        return ()
+    sentence = (
+        f"OpenShift's script will wait indefinitely for {describe_pods(pods)} on {host}, whose containers are "
+        "named like the control plane's. Move such pods to other nodes first. Otherwise, the outage lasts "
+        "until you stop those containers yourself."
     )
+    return (AcceptableRisk("foreign pods", "Accept a longer outage", sentence, "stop them myself"),)
 
 
 def describe_pods(pods: Sequence[str]) -> str:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, attach_command
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift.containers import RunningContainer, parse_containers
 from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.parallel import Failure, Value, call_for_each
@@ -251,7 +254,22 @@ def check_hosts_as_left(
                 )
             if not verdict.allowed:
                 return verdict
+    if not (manifests := check_no_manifest_copy(context.view(), decision)).allowed:
+        return manifests
     return CheckResult(True, "Every host responds, and is as this run left it.")
+
+
+def check_no_manifest_copy(view: ClusterView, decision: RestoreTargets) -> CheckResult:
+    """The kubelet would start a stopped pod again from a second manifest."""
+    for node in decision.stopped_nodes:
+        host = view.find_host(node.host)
+        copies = get_seen(host.facts.value.manifest_copies, ()) if host and host.facts.value else ()
+        if copies:
+            path = sanitize(copies[0].path, 400)
+            message = f"{node.host} has a second manifest for {copies[0].pod}. To move it away, run there"
+            command = shlex.join(("sudo", "mv", "--backup=numbered", path, "/root/"))
+            return CheckResult(False, attach_command(message, command, node.host), code=Refusal.NO_HOST)
+    return CheckResult(True, "No host is known to have a second manifest.")
 
 
 @precheck(Refusal.OWN_MOUNT)

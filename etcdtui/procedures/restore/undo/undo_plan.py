@@ -62,7 +62,7 @@ from etcdtui.procedures.restore.steps.checks.final_checks import describe_missin
 from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.steps.returned_hosts import make_watch, summarize_watch
-from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
+from etcdtui.procedures.restore.surveying.host_state import check_no_manifest_copy
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.transfers import TransferPlanner, summarize_host_verification
 from etcdtui.procedures.restore.undo.data_origin import (
@@ -163,6 +163,8 @@ def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferP
         else UndoDecision(undo, restore)
     )
     if move_back := _find_files_to_move_back(cluster, restore, undo, earlier_undos):
+        if not (manifests := check_no_manifest_copy(context.view, restore)).allowed:
+            raise NotAllowed(manifests.reason, "Then plan again.", code=Refusal.NO_HOST)
         if has_been_idle(run, context.now):  # otherwise, the survey would only prolong the outage
             origin = require_restored_data(survey_hosts(cluster), run, restore, context.list_runs())
             decision = replace(decision, data_origin=origin)
@@ -193,8 +195,7 @@ def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferP
     risks = _list_second_undo_risks(context, run)
     second_restore = replace(second_restore, accept=(*risks, *second_restore.accept))
     procedure = build(procedure_id, run.cluster_label, replace(decision, second_restore=second_restore))
-    warnings = (procedure.warning, warn_about_foreign_pods(survey, second_restore))
-    warning = " ".join(filter(None, (*(risk.sentence for risk in risks), *warnings)))
+    warning = Advice(*(risk.sentence for risk in risks), procedure.warning)
     return replace(
         procedure, reasons=(*procedure.reasons, *reasons), warning=warning, unread=survey.unread_sources
     )

@@ -52,7 +52,7 @@ def test_plan_stops_only_etcd_on_all_hosts_before_it_waits() -> None:
         *("safe", "raise", "restore", "end api servers", "start restore pod"),
         *("etcd", "keys", "nospace", "start api server", "api"),
         *("api address", "former nodes", "asking", "approve client", "nodes", "approve serving"),
-        *("guard off", "redeploy etcd", "members", "guard on", "stable"),
+        *("machines", "guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
         *("take", "verify", "bring", "prove anew", "manifest", "report"),
     ]

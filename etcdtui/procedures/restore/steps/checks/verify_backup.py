@@ -47,7 +47,11 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
 )
 from etcdtui.procedures.restore.steps.checks.encryption_keys import MissingKeys, require_keys
-from etcdtui.procedures.restore.steps.database_copies import check_on_recovery_host, collect_archive
+from etcdtui.procedures.restore.steps.database_copies import (
+    check_on_recovery_host,
+    collect_archive,
+    require_api_server_keys,
+)
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
 from etcdtui.stores.base import DigestMismatch
@@ -156,6 +160,9 @@ def _fetch_and_verify(context: StepContext, report: Reporter, decision: RestoreD
             verdict = f"{verdict} {require_keys(snapshot, archive)}".rstrip()
         except MissingKeys as error:
             return _reject_pair(backup, error)
+        require_api_server_keys(
+            context, report, decision, (OldFile("", str(snapshot)), result.snapshot.facts)
+        )
     return _compare_with_plan(context, decision, result.snapshot.facts, _describe_files(result), verdict)
 
 
@@ -182,6 +189,8 @@ def _verify_on_host(context: StepContext, report: Reporter, decision: RestoreDec
     except DamagedDatabase as error:
         damage = f"The backup on {backup.host} is NOT good. {error.message}"
         return _reject_copy(context, report, backup, damage)
+    if keys_note:
+        require_api_server_keys(context, report, decision, database)
     verdict = (
         f"{backup.snapshot.name} on {backup.host} has a valid checksum and structure, at revision "
         f"{format_number(checked.facts.revision)}. Its entries were not checked. {keys_note}"
