@@ -187,13 +187,9 @@ class Nodes:
         if self._ovn_versions == versions:
             return
         self._ovn_versions = versions
-        for name, pod in list(pods.items()):
-            if pod["spec"]["nodeName"] not in nodes:  # the controller manager's gcOrphaned
-                self._store.delete(OVN_PODS, name)
         ready_names = [name for name, node in nodes.items() if not find_not_ready_time(node)]
         existing = {(pod["metadata"]["labels"]["app"], pod["spec"]["nodeName"]) for pod in pods.values()}
-        replicas = sorted(ready_names, key=lambda name: (ovn.CONTROL_PLANE_APP, name) not in existing)[:2]
-        for app, names in ((ovn.NODE_APP, ready_names), (ovn.CONTROL_PLANE_APP, replicas)):
+        for app, names in ((ovn.NODE_APP, ready_names), (ovn.CONTROL_PLANE_APP, ready_names[:2])):
             for name in (name for name in names if (app, name) not in existing):
                 metadata = {"name": f"{app}-{self._cluster.process.make_token(3)}", "labels": {"app": app}}
                 status = {"conditions": [{"type": "Ready", "status": "True"}]}

@@ -134,13 +134,14 @@ def _check_not_chosen(context: StepContext, cleanup: OvnCleanup) -> CheckResult:
 
 
 def _make_ovn_control_plane_step(decision: RestoreDecision) -> Step:
+    off_names = frozenset(node.node for node in decision.missing_nodes)
     return Step(
         key=CONTROL_PLANE_STEP_KEY,
         title="Restart the OVN-Kubernetes control plane",
         explanation=f"OpenShift {OvnCleanup.PER_NODE} needs this after every restore.",
         action=LocalWork(
             lambda context, report: _recreate_pods(
-                context, report, ovn.CONTROL_PLANE_APP, get_expected_node_names(decision)
+                context, report, ovn.CONTROL_PLANE_APP, get_expected_node_names(decision), off_names
             ),
             argv=("oc", "-n", ovn.NAMESPACE, "delete", "pod", "-l", f"app={ovn.CONTROL_PLANE_APP}"),
         ),
@@ -214,7 +215,13 @@ def _fetch_pods(context: StepContext, app: str, node: str = "") -> tuple[ovn.Ovn
     return ovn.parse_pods(context.get_api_client().get_list(ovn.PODS_PATH, query), app)
 
 
-def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: frozenset[str]) -> CheckResult:
+def _recreate_pods(
+    context: StepContext,
+    report: Reporter,
+    app: str,
+    nodes: frozenset[str],
+    off_nodes: frozenset[str] = frozenset(),
+) -> CheckResult:
     """Delete the pods of ``app`` on ``nodes``, and wait until new ones are ready there.
 
     Control plane pods on hosts that are off are replaced elsewhere, so this does not wait for them to
@@ -230,7 +237,9 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
     if not old_pods:
         return CheckResult(False, f"The API lists no {app} pod{nodes_text}.")
     old_uids = {pod.uid for pod in old_pods}
-    wanted_count = min(len(old_pods), len(nodes))
+    # The pod of a deleted Node is listed for a while beside the one that has replaced it.
+    replica_count = sum(pod.node in nodes | off_nodes for pod in old_pods)
+    wanted_count = min(max(1, replica_count), len(nodes))
     send_writes(context, report, lambda _: (plan_deletion_by_uid(pod.path, pod.uid) for pod in old_pods))
     deadline = context.now() + POD_READY_TIMEOUT
     shown_failures: set[str] = set()

@@ -23,9 +23,9 @@ def list_foreign_pod_risks(
     if not pods:
         return ()
     sentence = (
-        f"OpenShift's script will wait indefinitely for {describe_pods(pods)} on {host}, whose containers are "
-        "named like the control plane's. Move such pods to other nodes first. Otherwise, the outage lasts "
-        "until you stop those containers yourself."
+        f"OpenShift's script will wait indefinitely for {describe_pods(pods)} on {host}, whose containers "
+        "are named like the control plane's. Move such pods to other nodes first. Otherwise, the outage "
+        "lasts until you stop those containers yourself."
     )
     return (AcceptableRisk("foreign pods", "Accept a longer outage", sentence, "stop them myself"),)
 

@@ -14,6 +14,7 @@ from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import HostView
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.containers import RunningContainer
 from etcdtui.procedures.restore.decision import STATIC_PODS
 from etcdtui.procedures.restore.host_choice import estimate_required_bytes
 from etcdtui.procedures.states import GateKind
@@ -531,3 +532,11 @@ def test_plan_names_the_lost_period_if_the_lost_revisions_cannot_be_counted() ->
         make_restore_plan(make_restore_survey(make_backup_copy(), surviving=surviving)), "begin"
     )
     assert "You will lose everything written since" in step.gate.prompt
+
+
+def test_host_whose_pod_would_hold_up_the_script_is_avoided_or_needs_a_phrase() -> None:
+    report = make_host_report(1, containers=(RunningContainer("etcd", "shop", "db-0"),))
+    survey = make_restore_survey(make_backup_copy(), reports={1: report})
+    assert make_restore_decision(survey).recovery.host != "masternode1"
+    risks = make_restore_decision(survey, host="masternode1").early_risks
+    assert any("shop/db-0" in risk.sentence and risk.phrase for risk in risks)
