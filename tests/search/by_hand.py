@@ -22,6 +22,7 @@ from tests.sim.machine_config import MASTER_POOL
 from tests.sim.machines import build_machine
 from tests.sim.operators import FIRST_REVISION
 
+HUNG_WAIT_SECONDS = 120.0
 BOOTSTRAP_HOST, STRANGE_HOST = 0, 90  # numbers of hosts that have a member, but do not exist
 OPERATOR_BY_POD = {"etcd": ETCDS} | {
     name.removesuffix("-pod"): qualify_operator_resource(plural)
@@ -268,9 +269,12 @@ def _install_host(world, old_host):
 
 
 def restart_hung_member(world, step):
-    """Stop its container, as the step advises."""
+    """Stop its container if it still hangs after the wait, as the step advises."""
     host = world.cluster.hosts[step.node]
-    if is_running := host.is_etcd_running:
+    container = host.etcd
+    world.cluster.advance(HUNG_WAIT_SECONDS)
+    is_hung = host.etcd is container and bool(container and (container.stall or container.ignores_clients))
+    if is_running := is_hung and host.is_etcd_running:
         world.log(f"by hand: restart etcd on {host.name}")
         world.is_finished_by_hand = True
         host.end_etcd(137)
