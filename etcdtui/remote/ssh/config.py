@@ -39,7 +39,8 @@ class SshTarget:
     ``agent`` is the socket of the ssh-agent, or "" for none. ``jumps`` lists the jump hosts in order.
     ``certificates`` are the ones named in ssh_config; others are found next to their keys.
     ``known_hosts_command`` prints additional known_hosts lines. ``notes`` are messages about parts of
-    ssh_config that could not be read.
+    ssh_config that could not be read. ``ssh_arguments`` make ``ssh`` log in to the same account, and
+    ``control_path`` is where ssh_config shares such a login.
     """
 
     name: str
@@ -63,6 +64,8 @@ class SshTarget:
     connect_timeout: float = 0.0  # seconds, or 0 if it is not set
     compression: bool | None = None  # None if it is not set
     pinned_key: str = ""  # the fingerprint to accept if no key of the host is known
+    ssh_arguments: tuple[str, ...] = ()
+    control_path: str = ""
 
 
 def resolve_target(
@@ -115,7 +118,9 @@ def _resolve_hop(
     )
     proxy_jump = get_option("proxyjump", "none")
     has_proxy_jump = proxy_jump != "none"
-    tokens = _make_tokens(target, host.name, proxy_jump if has_proxy_jump else "", get_option("controlpath"))
+    tokens = _make_tokens(
+        target, host.name, proxy_jump if has_proxy_jump else "", get_option("remotecommand")
+    )
     expand = functools.partial(_expand_path, tokens=tokens)
     default_keys = () if settings or options.identity else DEFAULT_IDENTITY_FILES
     keys = list(settings.get("identityfile", default_keys))
@@ -127,8 +132,14 @@ def _resolve_hop(
         files = _choose_user_known_hosts(settings.get("userknownhostsfile", DEFAULT_KNOWN_HOSTS))
         files += settings.get("globalknownhostsfile", GLOBAL_KNOWN_HOSTS)
     revoked = get_option("revokedhostkeys", "none")
+    # Older versions of ssh would relay for etcdtui without the confirmation that "ask" and "autoask" demand.
+    control_path = (
+        "none" if get_option("controlmaster").endswith("ask") else get_option("controlpath", "none")
+    )
     target = replace(
         target,
+        ssh_arguments=_list_ssh_arguments(target, host, options, get_option("host", host.address)),
+        control_path="" if control_path == "none" else expand(control_path),
         agent=expand(target.agent),
         identities=tuple(dict.fromkeys(expand(key) for key in keys if key != "none")),
         known_hosts=tuple(dict.fromkeys(expand(file) for file in files if file not in _NO_FILE_VALUES)),
@@ -151,6 +162,27 @@ def _resolve_hop(
     if proxy_command not in ("", "none"):
         return replace(target, proxy_command=expand(proxy_command))
     return target
+
+
+def _list_ssh_arguments(
+    target: SshTarget, host: ConfiguredHost, options: SshOptions, matched_name: str
+) -> tuple[str, ...]:
+    """Return what ssh does not find in ssh_config. ``matched_name`` selects the host's section there."""
+    arguments: list[str] = []
+    if options.config:
+        arguments += ["-F", os.devnull if options.config == "none" else options.config]
+    if options.identity:
+        arguments += ["-i", options.identity]
+    if options.known_hosts:
+        arguments.append(f'-oUserKnownHostsFile="{options.known_hosts}"')
+    if "StrictHostKeyChecking" in target.ignored_keywords:
+        arguments.append("-oStrictHostKeyChecking=ask")  # as strict as etcdtui's own logins
+    if host.port or options.port or target.port != 22:
+        arguments += ["-p", str(target.port)]
+    if host.address not in (host.name, matched_name):
+        arguments.append(f"-oHostName={host.address.replace('%', '%%')}")
+    destination = host.name if host.address == host.name else matched_name
+    return (*arguments, f"{target.user}@{destination}")
 
 
 def _resolve_jump_hosts(

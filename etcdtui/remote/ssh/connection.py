@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 import paramiko
 from paramiko.ssh_exception import IncompatiblePeer
 
-from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.advice_text import Advice
 from etcdtui.errors import (
     AuthFailed,
     ConnectionRefused,
@@ -30,10 +30,12 @@ from etcdtui.errors import (
 from etcdtui.parallel import BackgroundCall, Failure, Timeout
 from etcdtui.remote.ssh import public_key_auth
 from etcdtui.remote.ssh.config import SshTarget
+from etcdtui.remote.ssh.control_socket import SharedTransport
 from etcdtui.remote.ssh.host_key import HostKeyCheck
 from etcdtui.remote.ssh.keywords import explain_ignored_keywords
 from etcdtui.remote.ssh.paramiko_internals import PatchedTransport
 from etcdtui.remote.ssh.proxy_command import ProxyCommand
+from etcdtui.remote.ssh.shared_login import attach_to_ssh, get_socket_path, suggest_shared_login
 from etcdtui.remote.ssh.ssh_socket import SshSocket
 from etcdtui.remote.watchdog import Watchdog
 from etcdtui.text import describe_exception
@@ -51,6 +53,10 @@ _ADMINISTRATIVELY_PROHIBITED = 1  # SSH's reason code for a channel that the ser
 _FAMILIES = {"inet": (socket.AF_INET,), "inet6": (socket.AF_INET6,)}
 
 _WATCHDOG = Watchdog()
+
+
+class _NoCommonAlgorithm(Unreachable):
+    """ssh knows more algorithms than paramiko."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +90,11 @@ class SshConnection:
     _close_lock: threading.Lock = field(default_factory=threading.Lock)
 
     @property
+    def is_shared(self) -> bool:
+        """Whether ssh has made the login and holds the connection."""
+        return isinstance(self.transport, SharedTransport)
+
+    @property
     def is_alive(self) -> bool:
         return self.transport.is_active() and not self.retired
 
@@ -115,11 +126,42 @@ class SshConnection:
 def open_connection(
     target: SshTarget, timeouts: ConnectTimeouts, on_phase: Callable[[str], None]
 ) -> SshConnection:
-    """Connect to ``target``, checking the host key and logging in at every hop.
+    """Share the connection that the user has opened for etcdtui, or else log in to ``target``.
 
+    A connection of ssh_config's ControlPath is the last resort, because its few sessions are the user's.
     ``on_phase`` receives the words that complete "waiting for".
     Raises Unreachable and its subclasses, AuthFailed, HostKeyUnknown or HostKeyChanged.
     """
+    if shared := _share_connection(str(get_socket_path(target)), target, timeouts, on_phase):
+        return shared
+    try:
+        return _log_in(target, timeouts, on_phase)
+    except HostNotReady:  # ssh would be refused too
+        raise
+    except (AuthFailed, Unreachable) as error:
+        has_proxy_command = any(hop.proxy_command for hop in (*target.jumps, target))  # which may prompt
+        is_explained = explain_ignored_keywords(target.ignored_keywords, error)
+        if isinstance(error, AuthFailed | _NoCommonAlgorithm) or has_proxy_command or is_explained:
+            if shared := _share_connection(target.control_path, target, timeouts, on_phase):
+                return shared
+            error.hint = Advice(error.hint, suggest_shared_login(target))
+        raise
+
+
+def _share_connection(
+    path: str, target: SshTarget, timeouts: ConnectTimeouts, on_phase: Callable[[str], None]
+) -> SshConnection | None:
+    timeouts = timeouts.with_connect_timeout(target.connect_timeout)
+    on_phase(f"the connection that ssh holds to {target.name}")
+    transport = attach_to_ssh(path, timeouts.tcp)
+    if transport is None:
+        return None
+    transport.channel_timeout = timeouts.channel
+    return SshConnection(transport, [])
+
+
+def _log_in(target: SshTarget, timeouts: ConnectTimeouts, on_phase: Callable[[str], None]) -> SshConnection:
+    """Check the host key and log in at every hop."""
     closers: list[Callable[[], None]] = []
     hop, has_host_answered = target, False
     try:
@@ -146,14 +188,7 @@ def open_connection(
             # An ignored option of ssh_config may be the reason.
             ignored = explain_ignored_keywords(hop.ignored_keywords, exc)
             exc.hint = Advice(exc.hint, *ignored, *hop.notes)
-        if isinstance(exc, AuthFailed) and hop is not target:
-            exc.hint = Advice(
-                exc.hint,
-                f"ssh itself may be able to log in. Keep a connection open with ControlMaster, and in "
-                f"ssh_config replace the ProxyJump of {target.name} with: "
-                f"ProxyCommand ssh -W %h:%p {hop.name}",
-            )
-        elif isinstance(exc, AuthFailed) and hop.user != "core":
+        if isinstance(exc, AuthFailed) and hop is target and hop.user != "core":
             exc.hint = Advice(exc.hint, f"On OpenShift the user is core: core@{hop.name}.")
         raise
 
@@ -346,27 +381,21 @@ def _start_transport(
         transport.start_client(timeout=timeouts.banner + transport.handshake_timeout + 1)
         key = transport.get_remote_server_key()
     except IncompatiblePeer as exc:
-        raise Unreachable(
-            f"{hop.name} offers no SSH algorithms that etcdtui supports: {describe_exception(exc)}.",
-            "Ciphers, KexAlgorithms, MACs and HostKeyAlgorithms in ssh_config cannot add any. "
-            "In its sshd, also allow aes256-gcm@openssh.com, ecdh-sha2-nistp256, hmac-sha2-256 "
-            "and an ECDSA or Ed25519 key.",
+        raise _NoCommonAlgorithm(
+            f"{hop.name} offers no SSH algorithms that etcdtui supports: {describe_exception(exc)}."
         ) from exc
     except (paramiko.SSHException, EOFError, OSError) as exc:
         # After a timeout, the command may fail merely because its socket was closed.
         has_timed_out = time.monotonic() - started >= timeouts.banner - 0.2
         if proxy_command and not has_timed_out and (error_text := proxy_command.describe_failure()):
-            raise Unreachable(
-                f"The ProxyCommand to {hop.name} failed to connect: {error_text}.",
-                Advice("Try it by hand:", ShellCommand(f"ssh {hop.name}")),
-            ) from exc
+            raise Unreachable(f"The ProxyCommand to {hop.name} failed to connect: {error_text}.") from exc
         if has_timed_out:
             if proxy_command:
                 output = f" It printed: {line}." if (line := proxy_command.last_error_line) else ""
                 raise TimedOut(
                     f"The ProxyCommand ({proxy_command.program}) did not reach {hop.name} "
                     f"within {timeouts.banner:g} s.{output}",
-                    Advice(f"{SLOW_LOGIN_HINT} Try it by hand:", ShellCommand(f"ssh {hop.name}")),
+                    SLOW_LOGIN_HINT,
                 ) from exc
             raise make_unresponsive_error(hop, f"no SSH greeting within {timeouts.banner:g} s") from exc
         raise Unreachable(

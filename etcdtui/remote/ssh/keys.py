@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import os
+import shlex
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -41,7 +42,14 @@ class KeyRing:
     keys: list[tuple[str, paramiko.PKey]] = field(default_factory=list)
     encrypted_files: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
-    has_agent: bool = False
+    has_agent: bool = False  # and ssh-add would add a key to it, which it does not for an IdentityAgent
+
+    def describe_missing_key(self, name: str, reason: str) -> str:
+        """Say that only an agent could use this key, with the command that adds it if that can work."""
+        sentence = f"{name} {reason} and not in the ssh-agent"
+        if not self.has_agent:
+            return f"{sentence}."
+        return Advice(f"{sentence}: run", ShellCommand(f"ssh-add {shlex.quote(os.path.expanduser(name))}"))
 
 
 def open_agent(path: str, connect_timeout: float) -> tuple[SocketAgent | None, str]:
@@ -64,7 +72,7 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
     the key files. If the agent holds none of the configured keys, the files come before its other keys, to
     save login attempts.
     """
-    ring = KeyRing(has_agent=agent is not None)
+    ring = KeyRing(has_agent=agent is not None and target.agent == os.environ.get("SSH_AUTH_SOCK"))
     agent_keys: tuple[AgentKey, ...] = agent.get_keys() if agent else ()
     from_files: list[tuple[str, paramiko.PKey]] = []
     configured_in_agent: list[tuple[str, paramiko.PKey]] = []
@@ -90,12 +98,7 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
             ring.encrypted_files.append(_abbreviate_home(path))
         except UnsupportedAlgorithm:
             name = _abbreviate_home(path)
-            ring.notes.append(
-                Advice(
-                    f"{name} is for a security key, which needs the ssh-agent: run",
-                    ShellCommand(f"ssh-add {name}"),
-                )
-            )
+            ring.notes.append(ring.describe_missing_key(name, "is for a security key"))
         except (OSError, ValueError, paramiko.SSHException) as exc:
             ring.notes.append(f"The key {_abbreviate_home(path)} cannot be used: {describe_exception(exc)}.")
     named_agent_keys = [(key.comment, key) for key in agent_keys]

@@ -23,7 +23,6 @@ class Unsupported:
     """
 
     errors: tuple[type[EtcdTuiError], ...] = ()
-    workaround: str = ""
     neutral_values: tuple[str, ...] = ("no", "false", "none")
 
 
@@ -39,7 +38,6 @@ def _assign(support: Support, keywords: str) -> dict[str, Support]:
 
 
 _HOST_KEY_ERRORS = (HostKeyUnknown, HostKeyChanged)
-_TRUST_KEY = "The host's key must be in known_hosts."
 
 KEYWORDS: dict[str, Support | Unsupported | LoginMethod] = {
     # ``ssh -G`` applies these itself.
@@ -52,7 +50,7 @@ KEYWORDS: dict[str, Support | Unsupported | LoginMethod] = {
         Support.HONOURED,
         """Hostname Port User AddressFamily BindAddress ConnectTimeout ProxyCommand ProxyJump IdentityFile
         IdentitiesOnly IdentityAgent CertificateFile UserKnownHostsFile GlobalKnownHostsFile HostKeyAlias
-        KnownHostsCommand RevokedHostKeys Compression""",
+        KnownHostsCommand RevokedHostKeys Compression ControlPath""",
     ),
     # etcdtui forwards nothing, and runs its own commands without a terminal.
     **_assign(
@@ -68,34 +66,31 @@ KEYWORDS: dict[str, Support | Unsupported | LoginMethod] = {
         Support.HARMLESS,
         """FingerprintHash LogLevel LogVerbose SyslogFacility VisualHostKey WarnWeakCrypto VersionAddendum
         ChannelTimeout IPQoS RekeyLimit ServerAliveCountMax ServerAliveInterval TCPKeepAlive
-        AddKeysToAgent HashKnownHosts UpdateHostKeys AppleMultipath""",
+        AddKeysToAgent HashKnownHosts UpdateHostKeys AppleMultipath ControlMaster ControlPersist""",
     ),
     # These only adjust a keyword that is named below.
     **_assign(
         Support.HARMLESS,
-        """ControlPath ControlPersist EnableSSHKeysign HostbasedAcceptedAlgorithms KbdInteractiveDevices
+        """EnableSSHKeysign HostbasedAcceptedAlgorithms KbdInteractiveDevices
         NumberOfPasswordPrompts GSSAPIClientIdentity GSSAPIDelegateCredentials GSSAPIKexAlgorithms
         GSSAPIRenewalForcesRekey GSSAPIServerIdentity GSSAPITrustDns""",
     ),
     "GSSAPIAuthentication": LoginMethod("gssapi-with-mic"),
     "KbdInteractiveAuthentication": LoginMethod("keyboard-interactive"),
     "PasswordAuthentication": LoginMethod("password"),
-    "ProxyUseFdpass": Unsupported((Unreachable,), "Use a ProxyCommand that relays the data itself."),
-    "BindInterface": Unsupported((Unreachable,), "Use BindAddress."),
-    "ConnectionAttempts": Unsupported((Unreachable,), "Try again.", ("1",)),
-    "PKCS11Provider": Unsupported((AuthFailed,), "Load the token with ssh-add -s."),
-    "SecurityKeyProvider": Unsupported(
-        (AuthFailed,), "Load the key with ssh-add -S.", ("internal", "$ssh_sk_provider")
-    ),
-    "UseKeychain": Unsupported((AuthFailed,), "Load the key with ssh-add --apple-load-keychain."),
-    "HostbasedAuthentication": Unsupported((AuthFailed,), "Use a key."),
-    "PubkeyAuthentication": Unsupported((AuthFailed,), "Use a key.", ("yes", "true", "unbound")),
-    "PreferredAuthentications": Unsupported((AuthFailed,), "Use a key.", ("publickey",)),
-    "ControlMaster": Unsupported((AuthFailed,), "etcdtui needs a login of its own, with a key."),
-    "GSSAPIKeyExchange": Unsupported(_HOST_KEY_ERRORS, _TRUST_KEY),
-    "VerifyHostKeyDNS": Unsupported(_HOST_KEY_ERRORS, _TRUST_KEY, ("no", "false", "ask")),
-    "StrictHostKeyChecking": Unsupported(_HOST_KEY_ERRORS, _TRUST_KEY, ("yes", "true", "ask")),
-    "NoHostAuthenticationForLocalhost": Unsupported(_HOST_KEY_ERRORS, _TRUST_KEY),
+    "ProxyUseFdpass": Unsupported((Unreachable,)),
+    "BindInterface": Unsupported((Unreachable,)),
+    "ConnectionAttempts": Unsupported((Unreachable,), ("1",)),
+    "PKCS11Provider": Unsupported((AuthFailed,)),
+    "SecurityKeyProvider": Unsupported((AuthFailed,), ("internal", "$ssh_sk_provider")),
+    "UseKeychain": Unsupported((AuthFailed,)),
+    "HostbasedAuthentication": Unsupported((AuthFailed,)),
+    "PubkeyAuthentication": Unsupported((AuthFailed,), ("yes", "true", "unbound")),
+    "PreferredAuthentications": Unsupported((AuthFailed,), ("publickey",)),
+    "GSSAPIKeyExchange": Unsupported(_HOST_KEY_ERRORS),
+    "VerifyHostKeyDNS": Unsupported(_HOST_KEY_ERRORS, ("no", "false", "ask")),
+    "StrictHostKeyChecking": Unsupported(_HOST_KEY_ERRORS, ("yes", "true", "ask")),
+    "NoHostAuthenticationForLocalhost": Unsupported(_HOST_KEY_ERRORS),
     # Ignoring these fails no login, but a command or a policy may depend on them, so the doctor names them.
     "ForwardAgent": Unsupported(),
     "SetEnv": Unsupported(),
@@ -125,7 +120,7 @@ def list_ignored_keywords(settings: SshSettings) -> tuple[str, ...]:
 def explain_ignored_keywords(keywords: Iterable[str], error: EtcdTuiError) -> list[str]:
     """Return a hint for each of ``keywords`` that may be the reason for ``error``."""
     return [
-        f"{keyword} in ssh_config is ignored. {support.workaround}"
+        f"{keyword} in ssh_config is ignored."
         for keyword in keywords
         if isinstance(support := KEYWORDS[keyword], Unsupported) and isinstance(error, support.errors)
     ]

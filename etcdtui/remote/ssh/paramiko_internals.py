@@ -1,4 +1,4 @@
-"""Every use of paramiko's private API, each with its reason. Check them before upgrading paramiko."""
+"""The uses of paramiko's private API, besides ``control_socket``. Check them before upgrading paramiko."""
 
 from __future__ import annotations
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import paramiko
 from paramiko.agent import AgentKey
 
-from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.advice_text import Advice
 from etcdtui.errors import AuthFailed, HostNotReady, TimedOut
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.keys import KeyRing, build_key_ring, open_agent
@@ -108,13 +108,13 @@ def _make_auth_error(
     """Return the error for a refused login, with the keys that were tried and hints on what to fix."""
     methods = sanitize(", ".join(login.remaining_methods), 200)
     keywords = list_method_keywords(login.remaining_methods)
-    unsupported = f"Only public keys are supported, not {join_with_and(keywords)}." if keywords else ""
+    unsupported = (
+        f"etcdtui itself logs in only with keys, not with {join_with_and(keywords)}." if keywords else ""
+    )
     if login.is_partly_authenticated:
         return AuthFailed(
             f"{target.name} requires more than a key from {target.user}: {methods}.",
-            f"{unsupported} Ask for an account without a second factor."
-            if keywords
-            else "Add the other key with IdentityFile or ssh-add.",
+            "" if keywords else "Add the other key with IdentityFile or ssh-add.",
         )
     method = f"with {', '.join(tried_keys)}" if tried_keys else "without a key (none is available)"
     detail = f"; it accepts {methods}"
@@ -122,25 +122,21 @@ def _make_auth_error(
         detail = f"; it closed the connection ({describe_exception(cause, 'no reason given')})"
     hints: list[str] = []
     if ring.encrypted_files:
-        hints.append(
-            Advice(
-                f"{', '.join(ring.encrypted_files)} is encrypted and not in the ssh-agent: run",
-                ShellCommand(f"ssh-add {ring.encrypted_files[0]}"),
-            )
-        )
+        hints += [ring.describe_missing_key(name, "is encrypted") for name in ring.encrypted_files]
         if not ring.has_agent:
             hints.append("A scheduled job has no agent, so set its identity to a key without a passphrase.")
     hints += ring.notes
     # sshd disconnects after too many attempts (MaxAuthTries).
     if cause and len(ring.keys) > 1:
         hints.append("Too many keys were offered. Select one with IdentityFile and IdentitiesOnly yes.")
-    if not hints:
+    takes_keys = not login.remaining_methods or "publickey" in login.remaining_methods
+    if not hints and takes_keys:
         hints.append(
             f"Check that the key is authorized for {target.user} there, or specify another one "
             "(identity in the configuration, IdentityFile in ssh_config)."
         )
     key_types = [key.get_name() for name, key in ring.keys if name in tried_keys]
-    if key_types and all("ed25519" in key_type for key_type in key_types):
+    if takes_keys and key_types and all("ed25519" in key_type for key_type in key_types):
         hints.append("A cluster in FIPS mode refuses Ed25519 keys, and needs RSA or ECDSA.")
     if unsupported:
         hints.append(unsupported)

@@ -33,8 +33,8 @@ def read_ssh_settings(
     argv = ["ssh", "-G"]
     if file:
         argv += ["-F", file]
-    # %C depends on the version of ssh, and is printed only as part of this option.
-    argv += ["-o", "ControlPath=%C"]
+    # %C depends on the version of ssh, and is printed only as part of an option, such as this unused one.
+    argv += ["-o", "RemoteCommand=%C"]
     if address and address != name:
         # ssh would read the % of an IPv6 zone as a token.
         argv += ["-o", f"HostName={address.replace('%', '%%')}"]
@@ -92,18 +92,19 @@ def merge_host_settings(
 ) -> SshSettings:
     """Return the settings for a host's name, using those for its address where the name has only defaults.
 
-    Discovered hosts are known by their node names, while ssh_config often matches addresses.
+    Discovered hosts are known by their node names, while ssh_config often matches addresses. ``host`` is the
+    one of the two that ssh must be given.
     """
     by_name = settings_reader(name, file, address, user, port)
     if address == name:
         return by_name
     by_address = settings_reader(address, file, address, user, port)
     defaults = settings_reader(_UNMATCHED_HOST, file, address, user, port)
-    merged = dict(by_name)
-    for key in {*by_name, *by_address}:
-        if by_name.get(key) == defaults.get(key):
-            merged[key] = by_address.get(key, ())
-    return merged
+    own = {
+        key: by_name.get(key, ()) for key in {*by_name, *defaults} if by_name.get(key) != defaults.get(key)
+    }
+    has_own_section = not own.keys() <= {"host", "controlpath"}  # these may merely repeat the name
+    return {**by_address, **own, "host": (name if has_own_section else address,)}
 
 
 def _split_values(key: str, value: str) -> tuple[str, ...]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from etcdtui.errors import Unreachable
@@ -22,6 +23,7 @@ from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.connection import ConnectTimeouts, SshConnection, open_connection
 from etcdtui.remote.ssh.login_shell import format_command
 from etcdtui.remote.ssh.pool import ConnectionPool, LoginPause
+from etcdtui.remote.ssh.shared_login import get_socket_path
 
 MAX_START_ATTEMPTS = 8
 SESSION_RELEASE_SECONDS = 0.05  # sshd still counts a session for a moment after it was closed
@@ -54,6 +56,8 @@ class SshRunner:
         self._compresses_polls = compresses_polls and target.compression is None
         self._poll_connection: SshConnection | None = None
         self._poll_login_lock = threading.Lock()
+        self._socket_path = get_socket_path(target)
+        self._socket_time = 0
 
     @property
     def host(self) -> str:
@@ -123,6 +127,7 @@ class SshRunner:
 
         Return both, and the deadline, which a slow login postpones.
         """
+        self._reconnect_after_login_with_ssh()
         refusal: Exception | None = None
         # Only a command that certainly did not reach the host is retried.
         for _ in range(MAX_START_ATTEMPTS):
@@ -133,7 +138,10 @@ class SshRunner:
                 ssh_command = _start_with_retry(connection, self.host, build_command(), deadline, window)
                 return ssh_command, connection, deadline
             except SessionRefused as exc:
-                self._pool.release_after_refusal(connection)
+                if connection.is_shared:  # others use its sessions too, so this reveals no lasting limit
+                    self._pool.release(connection)
+                else:
+                    self._pool.release_after_refusal(connection)
                 refusal = exc
             except StaleConnection as exc:
                 self._pool.release(connection)
@@ -145,6 +153,14 @@ class SshRunner:
             f"{self.host} refuses further sessions: {refusal}.",
             "Its sshd allows too few (MaxSessions), or hung commands are using them up.",
         ) from refusal
+
+    def _reconnect_after_login_with_ssh(self) -> None:
+        """End the pause after a refused login as soon as the user has opened a connection."""
+        with suppress(OSError):
+            created = self._socket_path.stat().st_mtime_ns
+            if created != self._socket_time:
+                self._socket_time = created
+                self.reconnect()
 
     def _log_in(self, on_phase: Callable[[str], None]) -> SshConnection:
         is_missing = self._compresses_polls and not (self._poll_connection and self._poll_connection.is_alive)

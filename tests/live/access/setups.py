@@ -15,7 +15,7 @@ class Outcome(Enum):
 
     WORKS = (True, True)
     REFUSED = (False, False)
-    UNSUPPORTED = (True, False)  # etcdtui must name the setting
+    UNSUPPORTED = (True, False)  # etcdtui must name the setting, or a step that lets it in
 
 
 @dataclass(frozen=True)

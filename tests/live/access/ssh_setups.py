@@ -201,7 +201,7 @@ SSH_SETUPS = (
     make_setup(
         "GCM without a common MAC",
         UNSUPPORTED,
-        "MACs",
+        "no SSH algorithms",
         sshd="Ciphers aes256-gcm@openssh.com\nMACs umac-128-etm@openssh.com",
     ),
     make_setup("unknown host key", REFUSED, "HostKeyUnknown", prepare=forget_host_key),
@@ -247,6 +247,6 @@ SSH_SETUPS = (
         prepare=forget_host_key,
     ),
     make_setup(
-        "only ChaCha20", UNSUPPORTED, "Ciphers", "aes256-gcm", sshd="Ciphers chacha20-poly1305@openssh.com"
+        "only ChaCha20", UNSUPPORTED, "no SSH algorithms", sshd="Ciphers chacha20-poly1305@openssh.com"
     ),
 )

@@ -193,11 +193,13 @@ def test_login_without_any_key_fails_and_lists_the_methods_that_the_server_accep
         run_echo(shared_server.target(), identities=())
 
 
-def test_encrypted_key_without_an_agent_suggests_ssh_add(shared_server, tmp_path):
+def test_ssh_add_is_suggested_only_if_it_would_reach_the_agent(shared_server, agent, tmp_path, monkeypatch):  # noqa: F811
     key = make_key(tmp_path / "locked", passphrase="secret")
-    with pytest.raises(AuthFailed) as caught:
-        run_echo(shared_server.target(), identities=(str(key),))
-    assert f"run ssh-add {key}" in caught.value.hint
+    for used, exported in ((agent, agent), (agent, ""), ("", "")):
+        monkeypatch.setenv("SSH_AUTH_SOCK", exported)
+        with pytest.raises(AuthFailed, match="is encrypted") as caught:
+            run_echo(shared_server.target(), identities=(str(key),), agent=used)
+        assert (f"run ssh-add {key}" in caught.value.hint) == bool(exported)
 
 
 def test_login_error_after_too_many_keys_suggests_the_identities_only_option(shared_server, tmp_path):

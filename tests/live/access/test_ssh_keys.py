@@ -266,7 +266,7 @@ def test_unplugged_security_key_does_not_block_other_keys(config, server, tmp_pa
     config.write(identity=stub)
     with pytest.raises(AuthFailed) as caught:
         config.login()
-    assert f"run ssh-add {stub}" in caught.value.hint
+    assert f"{stub} is for a security key" in caught.value.hint
     config.write(f"IdentityFile {stub}")
     assert config.login()
 
@@ -289,7 +289,8 @@ def test_proxy_command_that_ends_with_a_quote_works(config, server):
     assert config.login()
 
 
-def test_jump_host_that_also_requires_a_password_suggests_proxy_command(config, server, tmp_path):
+@pytest.mark.usefixtures("short_state_directory")
+def test_jump_host_that_also_requires_a_password_suggests_a_login_with_ssh(config, server, tmp_path):
     with stop_on_exit(
         Sshd(tmp_path / "jump", "PasswordAuthentication yes", "AuthenticationMethods publickey,password")
     ) as jump:
@@ -299,4 +300,4 @@ def test_jump_host_that_also_requires_a_password_suggests_proxy_command(config, 
         config.file.write_text("\n".join(lines))
         with pytest.raises(AuthFailed, match="jump requires more than a key") as caught:
             config.login()
-    assert "ProxyCommand ssh -W %h:%p jump" in caught.value.hint
+    assert "If ssh can log in" in caught.value.hint
