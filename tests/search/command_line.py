@@ -79,9 +79,11 @@ def _search(options, directory):
         cases = [draw_conduct(case, share) for case in cases]
     print(f"{len(cases)} runs from seed {seed}", flush=True)
     results, failures, started_at, cpu_seconds = [], defaultdict(list), time.monotonic(), 0.0
+    reached = Counter()
     with closing(run_in_workers(_run_case, cases, directory, options.jobs)) as outcomes:
         for result, seconds in outcomes:
-            results.append(result)
+            reached.update(result.reached)
+            results.append(replace(result, reached=frozenset()))
             cpu_seconds += seconds
             if result.signature:
                 failures[result.signature].append(result)
@@ -99,7 +101,7 @@ def _search(options, directory):
         shortest = min(group, key=lambda result: len(result.timeline))
         print(format_failure(shortest if options.no_shrink else shrink(trials, shortest), len(group)))
     if options.coverage:
-        print(format_coverage(result.reached for result in results))
+        print(format_coverage(reached))
     print(summary)
     return int(bool(failures))
 

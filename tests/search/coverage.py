@@ -69,9 +69,8 @@ def count_checks(counts):
         yield
 
 
-def format_coverage(reached_by_run):
+def format_coverage(counts):
     """Show in how many runs each condition held, was broken and was unknown, and each refusal was given."""
-    counts = Counter(key for reached in reached_by_run for key in reached)
     conditions = {(kind, name) for kind, name, _ in counts if kind != REFUSAL}
     conditions |= {("", name) for name in list_condition_names() - {name for _, name in conditions}}
     lines = [f"{'procedure':16}{'condition':30}" + "".join(f"{s.name.lower():>9}" for s in CheckState)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import logging
 import os
 import shutil
@@ -28,6 +29,7 @@ from tests.search.variations import choose_cluster_options
 from tests.search.world import World
 from tests.sim.cluster import SimulatedCluster
 
+MAX_HISTORIES = 64  # of those last used, so that memory does not grow with the number of seeds
 _SLOWING_TRAITS = {Trait.SLOW_LEARNER, Trait.FAILING_INSTALLER}
 
 
@@ -55,7 +57,7 @@ class Trials:
     """Runs cases one after the other in ``directory``, and keeps the histories that they start from."""
 
     def __init__(self, directory):
-        self._directory, self._histories = directory, {}
+        self._directory, self._histories, self._numbers = directory, {}, itertools.count()
         self._state = directory / "state"  # always the same, because the journal holds paths
 
     def run(self, case):
@@ -102,9 +104,11 @@ class Trials:
     def copy_world(self, history, seed, *, has_pool=False, **cluster_options):
         """Return the context of a world after this history, in which etcdtui has not been started."""
         key = (history, has_pool, repr(cluster_options))
-        if key not in self._histories:
-            self._histories[key] = self._simulate_history(history, has_pool, cluster_options)
-        cluster, files, runs, seen = self._histories[key]
+        entry = self._histories.pop(key, None) or self._simulate_history(history, has_pool, cluster_options)
+        cluster, files, runs, seen = self._histories[key] = entry
+        if len(self._histories) > MAX_HISTORIES:
+            _, oldest_files, *_ = self._histories.pop(next(iter(self._histories)))
+            shutil.rmtree(oldest_files)
         shutil.rmtree(self._state, ignore_errors=True)
         shutil.copytree(files, self._state)
         return self._guard(World(cluster.clone(), self._state, seed, runs, seen))
@@ -120,7 +124,7 @@ class Trials:
             history(world)
             assert all(run.ending is Ending.DONE for run in world.runs.values()), world.timeline[-3:]
             cluster.advance(120)
-            files = shutil.copytree(self._state, self._directory / f"history-{len(self._histories)}")
+            files = shutil.copytree(self._state, self._directory / f"history-{next(self._numbers)}")
             return cluster.clone(), files, world.runs, world.referee.memory
 
     @contextmanager
