@@ -13,6 +13,9 @@ LAYOUT = Layout()
 DATA = f"{LAYOUT.data}/member"
 OLD_DATA_DIRECTORY = "/var/lib/etcd-backup"
 STOPPED_MANIFESTS = "/home/core/assets/manifests-stopped"
+# Where OpenShift's manual procedures put the data and the manifests
+MOVED_DATA = ("/tmp/etcd/member", "/home/core/assets/old-member-data/member")
+MOVED_MANIFEST_DIRECTORIES = ("/tmp", OLD_DATA_DIRECTORY, "/root/manifests-backup", STOPPED_MANIFESTS)
 STATIC_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 MANIFESTS = {pod: f"{LAYOUT.manifests}/{pod}-pod.yaml" for pod in STATIC_PODS}
 # What the installer leaves for the restore scripts to copy

@@ -19,7 +19,7 @@ from etcdtui.shell import load_script
 from tests.sim import openshift_scripts
 from tests.sim.data import MemberData
 from tests.sim.etcd import read_raft_index
-from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, STATIC_PODS, File, Manifest
+from tests.sim.files import LAYOUT, MOVED_DATA, OLD_DATA_DIRECTORY, STATIC_PODS, File, Manifest
 from tests.support.bbolt_pages import PAGE_BYTES
 
 COPY_SECONDS = 3.0  # for a member's data
@@ -225,9 +225,12 @@ def find_key(shell, path, key):
 
 
 @imitates("restore/databases")
-def list_databases(shell, data):
+def list_databases(shell, data, root):
+    places = (data, *MOVED_DATA)
     paths = [
-        path for path, entry in shell.files.items() if isinstance(entry, MemberData) and path.startswith(data)
+        path
+        for path, entry in shell.files.items()
+        if isinstance(entry, MemberData) and path.startswith(places)
     ]
     paths.sort(key=lambda path: -shell.files[path].modified)
     _print_state(shell, [f"{path}/snap/db" for path in paths])

@@ -24,12 +24,13 @@ from etcdtui.model.membership.members import DiskMetrics, Traffic
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.monitoring.member_probe import EVIDENCE_QUERY_TIMEOUT, HOST_COMMAND_TIMEOUT
 from etcdtui.openshift import etcd_pod
+from etcdtui.openshift.host.failure_output import MAX_MOVED_DATA_AGE_SECONDS
 from etcdtui.openshift.host.host_output import parse_member_ids
 from etcdtui.openshift.host.job_directory import describe_job_directory_fault
 from etcdtui.openshift.host.lock_state import parse_lock
 from etcdtui.openshift.host.probe_output import parse_machine_of_node
 from tests.sim.containers import read_containers
-from tests.sim.files import LAYOUT, MANIFESTS, File
+from tests.sim.files import LAYOUT, MANIFESTS, MOVED_DATA, MOVED_MANIFEST_DIRECTORIES, File
 from tests.sim.jobs import format_lock
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 
@@ -216,6 +217,11 @@ def collect_host_evidence(cluster, host):
         evidence = replace(evidence, manifest_age=cluster.now - host.etcd_installed_at)
     else:
         evidence = replace(evidence, manifest_age=None, is_manifest_edited=None)
+    evidence = replace(
+        evidence,
+        moved_data=_find_moved_data(cluster, host),
+        moved_manifests=tuple(_list_moved_manifests(host.files)),
+    )
     if not host.has_images and "etcd" not in host.pods:
         evidence = replace(
             evidence, pull_failure=PullFailure(("registry.example.com",), "connection refused")
@@ -225,6 +231,20 @@ def collect_host_evidence(cluster, host):
     if host.runtime_delay >= EVIDENCE_QUERY_TIMEOUT:
         evidence = replace(evidence, containers=None, runtime_timed_out=True)
     return evidence if host.is_runtime_up else replace(evidence, runtime_state="inactive")
+
+
+def _find_moved_data(cluster, host):
+    since = cluster.now - MAX_MOVED_DATA_AGE_SECONDS if MANIFESTS["etcd"] in host.files else 0.0
+    return next(
+        (path for path in MOVED_DATA if path in host.files and host.files[path].modified >= since), ""
+    )
+
+
+def _list_moved_manifests(files):
+    for directory in MOVED_MANIFEST_DIRECTORIES:
+        for pod, path in MANIFESTS.items():
+            if path not in files and f"{directory}/{pod}-pod.yaml" in files:
+                yield f"{directory}/{pod}-pod.yaml"
 
 
 def describe_machine(cluster, node):

@@ -517,6 +517,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     unreachable_rules.diagnose_changed_host_key,
     machine_rules.diagnose_machine_down,
     host_rules.diagnose_unusable_filesystem,
+    host_rules.diagnose_missing_software,
     host_rules.diagnose_runtime_of_stopped_member,
     host_rules.diagnose_etcd_beside_failing_kubelet,
     image_rules.diagnose_failing_sandbox,

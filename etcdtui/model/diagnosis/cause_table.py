@@ -490,6 +490,17 @@ class Cause(PublicCode):
         on_restore=OnRestore.NO_OBSTACLE,
         disruption=Disruption.MEMBER_RESET,
     )
+    DATA_MOVED = CauseInfo(
+        "data-moved",
+        "its data was moved away, as for a restore by hand",
+        RecommendedAction.REPAIR,
+        "Move its data back",
+        can_return=CanReturn.DATA_UNCERTAIN,
+        on_restart=OnRestart.NO_WORSE,
+        on_restore=OnRestore.NO_OBSTACLE,
+        when_to_replace="Otherwise, replace the member",
+        disruption=Disruption.MEMBER_RESET,
+    )
     DATA_DAMAGED = CauseInfo(
         "data-damaged",
         "its database or write-ahead log is damaged",

@@ -28,6 +28,7 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_conditions import describe_disk_contents
+from etcdtui.model.diagnosis.moved_data import account_for_moved_data
 from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_configuration, check_mount
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
@@ -139,19 +140,8 @@ def _compare_with_data_directory(
 ) -> Diagnosis:
     """Correct a diagnosis of deleted data if the host still has that data, or part of it."""
     data = evidence.probe.own_host.data if evidence.probe.own_host else None
-    if evidence.host_evidence.moved_data:
-        return replace(
-            diagnosis,
-            summary=f"{subject}: its data seems to have been moved",
-            reasons=(
-                EvidenceRow("Data", f"{evidence.host_evidence.moved_data} holds a recent database"),
-                *diagnosis.reasons,
-            ),
-            confidence=Confidence.LIKELY,
-            advice=RecommendedAction.REPAIR,
-            step="Find out who moved it. If it is this member's latest data, move it back",
-            may_need_replacement=True,
-        )
+    if moved := account_for_moved_data(evidence, diagnosis):
+        return moved
     if check_mount(evidence).outcome is not CheckOutcome.RULED_OUT:
         diagnosis = replace(diagnosis, summary=f"{subject}: it cannot find its data")
     if data is None or not evidence.has_data:

@@ -5,7 +5,7 @@ They come before the rules that read etcd's log, because etcd only reports the c
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.probes.host_evidence import PodContainer
+from etcdtui.model.cluster.probes.host_evidence import NOT_INSTALLED, PodContainer
 from etcdtui.model.cluster.replaced_machine import is_default_hostname
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
@@ -19,7 +19,7 @@ from etcdtui.model.diagnosis.reversible_causes import (
     check_runtime,
 )
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
-from etcdtui.text import format_count, format_duration
+from etcdtui.text import format_count, format_duration, join_with_and
 
 RECENT_RESTART_SECONDS = 300.0  # For this long after etcd was killed, it does not count as healthy.
 # An init container normally finishes within seconds, but one of them may wait a minute for the ports.
@@ -121,6 +121,32 @@ def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
             evidence.format_command("findmnt -T {disk}; sudo journalctl -k -p err"),
         )
     return None
+
+
+def diagnose_missing_software(evidence: Evidence) -> Diagnosis | None:
+    """Detect a node without the programs that run etcd, as after a failed update. Plain etcd needs none."""
+    own_host, host = evidence.probe.own_host, evidence.host_evidence
+    if own_host is None or not (own_host.has_manifest or evidence.node):
+        return None
+    if evidence.is_responding and (evidence.node is None or evidence.node.ready):
+        return None  # its units may have other names
+    is_missing = {
+        "the kubelet": own_host.kubelet == NOT_INSTALLED,
+        "the container runtime": host.runtime_state == NOT_INSTALLED and not own_host.runtime_responded,
+        "crictl": host.lacks_crictl,
+    }
+    missing = [name for name in is_missing if is_missing[name]]
+    if not missing:
+        return None
+    return Diagnosis(
+        Cause.KUBELET_FAILING if is_missing["the kubelet"] else Cause.RUNTIME_DOWN,
+        f"{join_with_and(missing)} {'are' if missing[1:] else 'is'} not installed on {evidence.name}",
+        make_rows("Not found", join_with_and(missing)),
+        Confidence.CERTAIN,
+        "Keep the member. Check which OS image its host has booted, and roll back a failed update",
+        "rpm-ostree status",
+        may_need_replacement=not evidence.is_responding,
+    )
 
 
 def diagnose_runtime_down(evidence: Evidence) -> Diagnosis | None:

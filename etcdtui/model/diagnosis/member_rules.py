@@ -31,7 +31,11 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.check_names import describe_checks
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import list_host_observations
-from etcdtui.model.diagnosis.host_rules import diagnose_failing_kubelet, diagnose_runtime_down
+from etcdtui.model.diagnosis.host_rules import (
+    diagnose_failing_kubelet,
+    diagnose_missing_software,
+    diagnose_runtime_down,
+)
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
@@ -71,7 +75,12 @@ def list_host_faults(view: ClusterView, row: MemberHealth) -> tuple[DiagnosisRep
     reports = {report.cause: report for report in diagnose_all_members(view)[row.member.id] if report}
     if (probe := view.probes.get(row.member.id)) and probe.own_host is not None:
         evidence = Evidence(view, assess_cluster_health(view), row, probe)
-        for rule in (diagnose_runtime_down, diagnose_failing_kubelet, diagnose_stopped_kubelet):
+        for rule in (
+            diagnose_missing_software,
+            diagnose_runtime_down,
+            diagnose_failing_kubelet,
+            diagnose_stopped_kubelet,
+        ):
             if not evidence.unexpected_hostname and (diagnosis := rule(evidence)):
                 reports.setdefault(diagnosis.cause, _build_report(evidence, diagnosis))
     return tuple(reports.values())

@@ -19,6 +19,7 @@ from etcdtui.model.cluster.operators.operator_progress import (
 from etcdtui.model.cluster.probes.probe import ConnectionAttempt, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
+from etcdtui.model.diagnosis.moved_data import account_for_moved_data
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 from etcdtui.model.sources.failures import Fault
 from etcdtui.text import format_duration, join_with_and
@@ -90,27 +91,23 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
         or (evidence.is_container_running and evidence.is_responding)
     ):
         return None
-    missing_reason = EvidenceRow("Manifest", f"{own_host.manifest_path} is missing")
+    missing = (
+        EvidenceRow("Manifest", f"{own_host.manifest_path} is missing"),
+        *make_rows("Moved", join_with_and(evidence.host_evidence.moved_manifests or ())),
+    )
     if evidence.has_data is False:  # with its manifest back, etcd would only crash
-        diagnosis = Diagnosis(
-            Cause.DATA_WIPED,
-            f"{evidence.name}'s host has neither etcd's manifest nor its data",
-            (
-                EvidenceRow("Host", "it was reinstalled, or a replacement or restore was started"),
-                missing_reason,
-            ),
+        wiped = Diagnosis(
+            Cause.DATA_WIPED, f"{evidence.name}'s host has neither etcd's manifest nor its data", missing
         )
-        if moved_data := evidence.host_evidence.moved_data:
-            step = f"If {moved_data} is this member's latest data, move it back"
-            return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
-        return diagnosis
+        origin = EvidenceRow("Host", "it was reinstalled, or a replacement or restore was started")
+        return account_for_moved_data(evidence, wiped) or replace(wiped, reasons=(origin, *missing))
     if evidence.is_container_running:
         # etcd closes its ports first, and may take 30 seconds to exit.
         return Diagnosis(
             Cause.MANIFEST_MISSING,
             f"etcd on {evidence.name} is stopping: its static pod manifest is missing",
             (
-                missing_reason,
+                *missing,
                 EvidenceRow("Container", "still running"),
                 *describe_connection_errors(evidence),
             ),
@@ -118,7 +115,7 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(
         Cause.MANIFEST_MISSING,
         f"etcd on {evidence.name} is stopped: its static pod manifest is missing",
-        (missing_reason, EvidenceRow("Container", "none is running"), *describe_connection_errors(evidence)),
+        (*missing, EvidenceRow("Container", "none is running"), *describe_connection_errors(evidence)),
         Confidence.CERTAIN,
     )
 

@@ -131,6 +131,8 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(HostInspection, "crash_before_boot", None),
         Added(MemberProbeResult, "earlier_probation", 0.0),
         Added(HostFacts, "manifest_copies"),
+        Added(HostEvidence, "moved_manifests", None),
+        Added(HostEvidence, "lacks_crictl", False),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

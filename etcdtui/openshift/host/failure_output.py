@@ -14,6 +14,7 @@ from etcdtui.etcd.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.model.cluster.probes.host_evidence import (
     KERNEL_LOG_SECONDS,
     KUBELET_LOG_SECONDS,
+    NOT_INSTALLED,
     DataMounts,
     HostEvidence,
     HostMessage,
@@ -30,6 +31,7 @@ from etcdtui.text import sanitize
 MAX_START_FAILURE_AGE_SECONDS = 120.0  # The kubelet repeats the error for as long as it lasts.
 MAX_PULL_FAILURE_AGE_SECONDS = 300.0  # An attempt takes minutes if the registry and its mirrors are silent.
 MAX_MOVED_DATA_AGE_SECONDS = 86400.0
+_NOT_FOUND_EXIT_CODE = "127"
 _MAX_KUBELET_ERRORS = 2  # about etcd, and again about anything else
 # The container runtime does not know which containers are init containers. These are OpenShift's.
 _INIT_CONTAINERS = frozenset({"setup", "etcd-ensure-env-vars", "etcd-resources-copy"})
@@ -82,7 +84,9 @@ def parse_host_evidence(stdout: bytes, host: str, layout: Layout) -> HostEvidenc
         memory_total=_parse_memory(sections, "MemTotal:"),
         mounts=_parse_mounts(sections, layout),
         data_permissions=sanitize(permissions[-1], 60) if permissions else "",
-        moved_data=_find_moved_data(sections, layout, now),
+        moved_data=_find_moved_data(sections, layout, now, has_manifest=manifest_changed is not None),
+        moved_manifests=tuple(sanitize(path, 200) for path in sections.get("moved-manifest", ())),
+        lacks_crictl=get_first_line(sections, "containers-status") == _NOT_FOUND_EXIT_CODE,
         addresses=_parse_addresses(_get_result(sections, "addresses")),
         manifest_age=None if now is None or manifest_changed is None else now - manifest_changed,
         is_manifest_edited={"edited": True, "installed": False}.get(
@@ -124,8 +128,13 @@ def _parse_failed_units(sections: _Sections) -> tuple[str, ...] | None:
 
 def _parse_runtime_service(sections: _Sections) -> tuple[str, str]:
     """Return the name and the state of the container runtime's unit."""
-    for unit in ("crio", "containerd"):
-        properties = parse_assignments(_get_result(sections, f"service-{unit}") or ())
+    units = {
+        unit: parse_assignments(_get_result(sections, f"service-{unit}") or ())
+        for unit in ("crio", "containerd")
+    }
+    if all(properties.get("LoadState") == "not-found" for properties in units.values()):
+        return "crio", NOT_INSTALLED
+    for unit, properties in units.items():
         if properties.get("LoadState") == "masked":
             return unit, "masked"
         if properties.get("LoadState") == "loaded":
@@ -303,16 +312,22 @@ def _describe_mount_unit(properties: Mapping[str, str]) -> str:
     return ""
 
 
-def _find_moved_data(sections: _Sections, layout: Layout, now: float | None) -> str:
-    """Return the directory of the newest database that somebody has recently moved out of its place."""
+def _find_moved_data(sections: _Sections, layout: Layout, now: float | None, *, has_manifest: bool) -> str:
+    """Return the directory of the newest database that somebody has moved out of its place.
+
+    Beside a manifest, an old one is taken for a forgotten copy. Without one, no etcd can have written since.
+    """
+    max_age = MAX_MOVED_DATA_AGE_SECONDS if has_manifest else math.inf
     data_path = layout.resolve(layout.data)
     for line in reversed(sections.get("database", ())):
         written, _, path = line.partition(" ")
         written_at = _parse_number(written)
         directory = path.removesuffix("/snap/db")
-        if now is None or written_at is None or now - written_at > MAX_MOVED_DATA_AGE_SECONDS:
+        if now is None or written_at is None or now - written_at > max_age:
             continue
         suffix = directory.removeprefix(data_path)
-        if suffix != "/member" and not _SUPERSEDED_DATA_PATTERN.fullmatch(suffix):
+        if _SUPERSEDED_DATA_PATTERN.fullmatch(suffix):
+            max_age = MAX_MOVED_DATA_AGE_SECONDS  # it is later than the remaining ones
+        elif suffix != "/member":
             return sanitize(directory, 200)
     return ""

@@ -10,6 +10,7 @@ from typing import Any
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.stderr_causes import find_cause
 from etcdtui.model.cluster.platform import DiskSpace
+from etcdtui.model.cluster.probes.host_evidence import NOT_INSTALLED
 from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
@@ -279,6 +280,8 @@ def _parse_kubelet_state(properties: Mapping[str, str]) -> str:
     state = sanitize(properties.get("ActiveState", ""), 40)
     if properties.get("LoadState") == "masked" and state != "active":
         return "masked"
+    if properties.get("LoadState") == "not-found" and state != "active":
+        return NOT_INSTALLED
     if properties.get("SubState", "").startswith("auto-restart"):
         return "restarting"
     return state if properties.get("LoadState") == "loaded" else ""

@@ -7,6 +7,7 @@
 . ../common/crictl.sh
 . ./say.sh
 . ../common/pod_label.sh
+. ../common/moved_data.sh
 
 limit=$1 root=$2 manifest=$3 resources=$4 data=$5
 # query KEYWORD COMMAND...: the command's output, and its exit status. A part of the output would be taken for
@@ -179,8 +180,15 @@ configuration() {
 }
 files() {
   query mode stat -L -c '%U %a' "$data"
-  timeout -k 1 "$limit" stat -c '%Y %n' "$data"/*/snap/db "$data"?*/member/snap/db "$data"?*/snap/db \
-    2>/dev/null | sort -n | tail -n 100 | say database
+  {
+    timeout -k 1 "$limit" stat -c '%Y %n' "$data"/*/snap/db "$data"?*/member/snap/db "$data"?*/snap/db
+    documented_data "$root" | while read -r file; do stat -c '%Y %n' "$file"; done
+  } 2>/dev/null | sort -n | tail -n 100 | say database
+  for folder in "$root/tmp" "$data-backup" "$root/root/manifests-backup" "$root/home/core/assets/manifests-stopped"; do
+    for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do
+      [ -f "${manifest%/*}/$pod-pod.yaml" ] || [ ! -f "$folder/$pod-pod.yaml" ] || printf '%s\n' "$folder/$pod-pod.yaml"
+    done
+  done | say moved-manifest
 }
 
 printf 'etcdtui failure\n'

@@ -3,20 +3,24 @@
 from __future__ import annotations
 
 import posixpath
+from dataclasses import replace
 from functools import partial
 
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, ETCDS, HOST_SECRETS, MACHINES, NODES, SECRETS
 from etcdtui.lab.operators.metal3 import manifests
 from etcdtui.lab.paths import CERTIFICATE_KINDS
+from etcdtui.model.membership.members import Member
 from etcdtui.openshift.json_values import text_at
 from tests.search import by_hand, truth
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.data import MemberData
 from tests.sim.faults import inject
-from tests.sim.files import DATA, MANIFESTS, OLD_DATA_DIRECTORY, STATIC_PODS
+from tests.sim.files import DATA, LAYOUT, MANIFESTS, MOVED_DATA, OLD_DATA_DIRECTORY, STATIC_PODS
 from tests.sim.machines import build_metal_machine
 from tests.sim.shell import Shell
 
 BACKUP_DIRECTORY = "/home/core/by-hand"
+MANIFEST_BACKUP, REGENERATED = "/root/manifests-backup", f"{LAYOUT.data}/restore-uuid"
 PLATFORMS = ("api", "set", "none", "metal", "agent")
 OLD_MACHINE, OLD_HOST, NEW_MACHINE, NEW_HOST = "prod-master-2", "master-2", "prod-master-3", "master-3"
 SECONDS_PER_MANUAL_STEP = 90.0
@@ -36,20 +40,22 @@ def take_steps(steps, cluster):
 def list_steps_with_host_kept():
     return {
         "failed": lambda cluster: inject(cluster, "wal", NODE_3),
-        "manifest-moved": lambda cluster: _move_manifests(cluster, NODE_3, ("etcd",)),
+        "manifest-moved": lambda cluster: _move_manifest(cluster, NODE_3, "etcd", OLD_DATA_DIRECTORY),
         "data-moved": lambda cluster: _move_data(cluster, NODE_3),
         **_list_removal_steps(),
+        **_list_secret_steps(),
         "redeployed": lambda cluster: by_hand.redeploy(cluster, ETCDS),
-        "guard-on": lambda cluster: cluster.set_quorum_guard(off=False),
+        "guard-on": _turn_guard_on,
     }
 
 
 def list_replacement_steps(platform):
     """The third host is lost, and its successor gets the same name where the user can choose."""
     if platform in ("metal", "agent"):
-        deletions = {"host-deleted": delete_old_host, "machine-deleted": _delete_machine_and_wait}
+        deletions = _list_secret_steps()
+        deletions |= {"host-deleted": delete_old_host, "machine-deleted": _delete_machine_and_wait}
     else:
-        deletions = {"node-deleted": delete_old_node}
+        deletions = {"node-deleted": delete_old_node, **_list_secret_steps()}
         if platform != "none":
             deletions["machine-deleted"] = delete_old_machine
     return {
@@ -57,6 +63,7 @@ def list_replacement_steps(platform):
         **_list_removal_steps(),
         **deletions,
         **list_successor_steps(platform, 3),
+        "guard-on": _turn_guard_on,
         "joined": _wait_for_all_voters,
     }
 
@@ -104,31 +111,54 @@ def list_successor_steps(platform, number):
 
 
 def _list_removal_steps():
-    return {
-        "member-removed": remove_old_member,
-        "guard-off": _turn_guard_off,
-        "secrets-deleted": _delete_secrets,
+    return {"member-removed": remove_old_member, "guard-off": _turn_guard_off}
+
+
+def _list_secret_steps():
+    *first_kinds, last_kind = CERTIFICATE_KINDS
+    steps = {f"{kind}-secret-deleted": partial(_delete_secret, kind=kind) for kind in first_kinds}
+    return steps | {"secrets-deleted": partial(_delete_secret, kind=last_kind)}
+
+
+def _list_stop_steps(number):
+    """On a host that is not the recovery host, before 4.18."""
+    name = f"masternode{number}"
+    steps = {
+        f"{pod}-{number}-stopped": partial(_move_manifest, name=name, pod=pod, directory="/tmp")
+        for pod in STATIC_PODS
     }
+    return steps | {f"data-{number}-moved": partial(_move_data, name=name)}
 
 
-def list_restore_steps(fault):
+def list_restore_steps(fault, *, recreates_machines=False):
     """Before 4.18. The two other members have the fault."""
-    steps = {"failed": lambda cluster: inject(cluster, fault, NODE_2, NODE_3)}
-    for number, name in ((2, NODE_2), (3, NODE_3)):
-        steps[f"etcd-{number}-stopped"] = partial(_move_manifests, name=name, pods=STATIC_PODS[:1])
-        steps[f"pods-{number}-stopped"] = partial(_move_manifests, name=name, pods=STATIC_PODS[1:])
-        steps[f"data-{number}-moved"] = partial(_move_data, name=name)
-    steps |= {
+    steps = {
+        "failed": lambda cluster: inject(cluster, fault, NODE_2, NODE_3),
+        **_list_stop_steps(2),
+        **_list_stop_steps(3),
         "restored": _restore_backup,
-        "kubelets-restarted": _restart_kubelets,
+    }
+    if recreates_machines:
+        steps["kubelet-certificates-removed"] = _remove_kubelet_certificates
+    for number in (1, 2, 3):
+        steps[f"kubelet-{number}-restarted"] = partial(_restart_kubelet, name=f"masternode{number}")
+    if recreates_machines:
+        steps["client-approved"] = steps["server-approved"] = _approve_next_request
+        steps |= _list_machine_steps()
+    steps |= {
         "guard-off": _turn_guard_off,
         "redeployed": lambda cluster: by_hand.redeploy(cluster, ETCDS),
+        "guard-on": _turn_guard_on,
         "joined": _wait_for_all_voters,
-        "guard-on": lambda cluster: cluster.set_quorum_guard(off=False),
     }
     for pod in STATIC_PODS[1:]:
         steps[f"{pod}-redeployed"] = partial(by_hand.redeploy, resource=by_hand.OPERATOR_BY_POD[pod])
     return steps
+
+
+def list_steps_on_last_host():
+    """The other hosts are lost, and the user stops the one that should have been the recovery host."""
+    return {"failed": _lose_two_hosts, **_list_stop_steps(1)}
 
 
 def list_etcd_restore_steps(fault):
@@ -136,19 +166,57 @@ def list_etcd_restore_steps(fault):
     steps = {"failed": lambda cluster: inject(cluster, fault, NODE_2, NODE_3)}
     for number, name in ((3, NODE_3), (2, NODE_2), (1, NODE_1)):
         steps[f"etcd-{number}-stopped"] = partial(_run_script, name=name, script="disable-etcd.sh")
-    return steps | {"restored": _restore_backup, "guard-off": _turn_guard_off, "joined": _wait_for_all_voters}
+    return steps | {
+        "restored": _restore_backup,
+        "guard-off": _turn_guard_off,
+        "joined": _wait_for_all_voters,
+        "guard-on": _turn_guard_on,
+    }
 
 
 def list_quorum_restore_steps():
-    steps = {
-        "failed": lambda cluster: inject(cluster, "machine gone", NODE_2, NODE_3),
-        "restored": _restore_quorum,
-    }
+    steps = {"failed": _lose_two_hosts, "restored": _restore_quorum}
     for number, name in ((2, NODE_2), (3, NODE_3)):
         steps[f"node-{number}-deleted"] = partial(by_hand.delete_node, name=name)
         steps[f"host-{number}-ordered"] = by_hand.provide_host
         steps[f"client-{number}-approved"] = steps[f"server-{number}-approved"] = _approve_next_request
     return steps
+
+
+def list_quorum_restore_steps_with_machine_set():
+    return {"failed": _lose_two_hosts, "restored": _restore_quorum, **_list_machine_steps()}
+
+
+def _list_machine_steps():
+    steps = {}
+    for number in (2, 3):
+        steps[f"machine-{number}-deleted"] = partial(_delete_machine, name=f"prod-master-{number - 1}")
+        steps[f"client-{number}-approved"] = steps[f"server-{number}-approved"] = _approve_next_request
+    return steps
+
+
+def list_restore_steps_without_scripts():
+    """Every host gets its member from the same snapshot, with etcdctl."""
+    names, steps = dict(enumerate((NODE_1, NODE_2, NODE_3), 1)), {}
+    for number, name in names.items():
+        for pod in (*STATIC_PODS[1:], "etcd"):
+            steps[f"{pod}-{number}-stopped"] = partial(
+                _move_manifest, name=name, pod=pod, directory=MANIFEST_BACKUP
+            )
+    for number, name in names.items():
+        steps[f"data-{number}-moved"] = partial(_move_data, name=name, target=MOVED_DATA[1])
+    for number, name in names.items():
+        steps[f"data-{number}-regenerated"] = partial(_regenerate_data, name=name)
+    for number, name in names.items():
+        steps[f"data-{number}-in-place"] = partial(_install_regenerated_data, name=name)
+    for pods in (STATIC_PODS[:1], STATIC_PODS[1:2], STATIC_PODS[2:]):
+        for number, name in names.items():
+            steps[f"{pods[0]}-{number}-started"] = partial(_return_manifests, name=name, pods=pods)
+    return steps
+
+
+def _lose_two_hosts(cluster):
+    inject(cluster, "machine gone", NODE_2, NODE_3)
 
 
 def lose_host(cluster):
@@ -217,22 +285,57 @@ def _link_host(cluster, number):
     cluster.store.patch(BARE_METAL_HOSTS, NEW_HOST, {"status": {"hardware": hardware}})
 
 
-def _move_manifests(cluster, name, pods):
+def _delete_machine(cluster, name):
+    cluster.advance_until(lambda: cluster.api.is_up)
+    cluster.delete_object(MACHINES, name)
+
+
+def _move_manifest(cluster, name, pod, directory):
+    cluster.hosts[name].files.move(MANIFESTS[pod], f"{directory}/{pod}-pod.yaml")
+
+
+def _return_manifests(cluster, name, pods):
     for pod in pods:
-        cluster.hosts[name].files.move(MANIFESTS[pod], f"{OLD_DATA_DIRECTORY}/{pod}-pod.yaml")
+        cluster.hosts[name].files.move(f"{MANIFEST_BACKUP}/{pod}-pod.yaml", MANIFESTS[pod])
 
 
-def _move_data(cluster, name):
-    cluster.hosts[name].files.move(DATA, "/tmp/etcd/member")
+def _move_data(cluster, name, target=MOVED_DATA[0]):
+    """To /tmp, the documents move the whole directory."""
+    files = cluster.hosts[name].files
+    if target == MOVED_DATA[0]:
+        files.move(LAYOUT.data, posixpath.dirname(target))
+    else:
+        files.move(DATA, target)
+
+
+def _regenerate_data(cluster, name):
+    members = tuple(
+        Member(0xD0 + host.number, host.name, (host.peer_url,), (host.client_url,))
+        for host in cluster.hosts.values()
+    )
+    state = cluster.etcd.last_saved_state.found_cluster("restore by hand", cluster_id=0xD0, members=members)
+    host = cluster.hosts[name]
+    state = replace(state, index=1, term=1, has_raft_snapshot=True)
+    host.files[f"{REGENERATED}/member"] = MemberData(0xD0 + host.number, state, created=cluster.now)
+
+
+def _install_regenerated_data(cluster, name):
+    cluster.hosts[name].files.move(f"{REGENERATED}/member", DATA)
 
 
 def _turn_guard_off(cluster):
+    cluster.advance_until(lambda: cluster.api.is_up)
     cluster.set_quorum_guard(off=True)
 
 
-def _delete_secrets(cluster):
-    for kind in CERTIFICATE_KINDS:
-        cluster.store.delete(SECRETS, f"etcd-{kind}-{NODE_3}")
+def _turn_guard_on(cluster):
+    cluster.advance_until(lambda: cluster.api.is_up)
+    cluster.set_quorum_guard(off=False)
+
+
+def _delete_secret(cluster, kind):
+    if cluster.store.find(SECRETS, name := f"etcd-{kind}-{NODE_3}"):
+        cluster.store.delete(SECRETS, name)
 
 
 def _approve_next_request(cluster):
@@ -250,9 +353,12 @@ def _wait_for_all_voters(cluster):
     cluster.advance_until(lambda: truth.has_all_voters(cluster, 3))
 
 
-def _restart_kubelets(cluster):
-    for host in truth.list_live_hosts(cluster):
-        host.start_kubelet()
+def _remove_kubelet_certificates(cluster):
+    cluster.hosts[NODE_2].kubelet_certificates.clear()
+
+
+def _restart_kubelet(cluster, name):
+    cluster.hosts[name].start_kubelet()
 
 
 def _run_script(cluster, name, script, *arguments):

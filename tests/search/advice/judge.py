@@ -15,7 +15,7 @@ from tests.search import truth
 from tests.search.advice.documented import OLD_HOST
 from tests.search.old_objects import list_object_faults
 from tests.search.properties import Violation
-from tests.sim.files import DATA
+from tests.sim.files import DATA, MOVED_DATA
 from tests.sim.observations import find_host
 
 
@@ -150,7 +150,8 @@ def can_vote_again(cluster, member):
         return False  # it was retired
     if not member.started:
         return cluster.state is not None
-    data = (host.unmounted_files or host.files).get(DATA)
+    files = host.unmounted_files or host.files
+    data = next((files[path] for path in (DATA, *MOVED_DATA) if path in files), None)
     return data is not None and data.member_id == member.id and not (data.damage or data.is_diverged)
 
 

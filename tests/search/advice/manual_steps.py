@@ -169,7 +169,7 @@ def _move_files(cluster, host, step):
 
 
 _HOST_CURES = {
-    Cause.MANIFEST_COPY: _move_files,
+    **dict.fromkeys((Cause.MANIFEST_COPY, Cause.DATA_MOVED), _move_files),
     Cause.NO_MEMBER: _retire_host,
     Cause.SLOW: _end_slowness,
     Cause.SLOW_DISK: _repair_storage,

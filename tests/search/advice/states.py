@@ -142,10 +142,18 @@ def _generate_restore_states():
         "etcd-restore": (documented.list_etcd_restore_steps("wal"), newer),
         "etcd-rollback": (documented.list_etcd_restore_steps("none"), newer),
         "quorum-restore": (documented.list_quorum_restore_steps(), newer),
+        "quorum-restore-set": (documented.list_quorum_restore_steps_with_machine_set(), newer),
+        "restore-set": (documented.list_restore_steps("wal", recreates_machines=True), older),
+        "last-host": (documented.list_steps_on_last_host(), older),
+        "without-scripts": (documented.list_restore_steps_without_scripts(), newer),
     }
     for procedure, (all_steps, release) in procedures.items():
         for point, steps in _abandon_after_each_step(all_steps):
-            yield f"abandoned/{procedure}/{point}", State(partial(documented.take_steps, steps), release)
+            machines = "set" if procedure.endswith("-set") else "api"
+            state = State(partial(documented.take_steps, steps), release, machines)
+            yield f"abandoned/{procedure}/{point}", state
+            if procedure == "last-host":
+                yield f"no-backup/{procedure}/{point}", replace(state, has_backup=False)
 
 
 def _generate_incident_states():

@@ -13,11 +13,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.cluster.probes.host_evidence import HostEvidence, PodContainer
+from etcdtui.model.cluster.probes.host_evidence import NOT_INSTALLED, HostEvidence, PodContainer
 from etcdtui.openshift.host.failure_output import parse_host_evidence
 from etcdtui.openshift.host.probe_scripts import build_failure_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.pod_containers import list_pod_containers
+from etcdtui.shell import load_script
 from tests.support.containers import format_stub
 from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
@@ -144,6 +145,33 @@ def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_e
 def test_database_counts_as_moved_unless_it_is_in_place_or_superseded(tmp_path, directory, is_moved):
     write_file(tmp_path / "var/lib" / directory / "snap/db", "data")
     assert bool(collect_evidence(tmp_path).moved_data) is is_moved
+
+
+@needs_linux
+def test_files_that_the_documented_restore_has_moved_are_found_at_any_age(tmp_path):
+    for name in ("etcd/member/snap/db", "etcd-pod.yaml"):
+        write_file(tmp_path / "tmp" / name, "data")
+    os.utime(tmp_path / "tmp/etcd/member/snap/db", (1e9, 1e9))
+    evidence = collect_evidence(tmp_path)
+    assert evidence.moved_data == f"{tmp_path}/tmp/etcd/member"
+    assert evidence.moved_manifests == (f"{tmp_path}/tmp/etcd-pod.yaml",)
+    listing = ("sh", "-c", load_script("restore/databases"), "-", tmp_path / "var/lib/etcd", tmp_path)
+    assert f"{evidence.moved_data}/snap/db".encode() in subprocess.check_output(listing)
+
+
+@needs_linux
+def test_link_in_tmp_is_not_taken_for_moved_data(tmp_path):
+    write_file(tmp_path / "tmp/planted/member/snap/db", "data")
+    (tmp_path / "tmp/etcd").symlink_to("planted")
+    assert not collect_evidence(tmp_path).moved_data
+
+
+@needs_linux
+@pytest.mark.parametrize("is_known", [True, False])
+def test_unit_or_program_is_absent_only_if_the_host_says_so(tmp_path, is_known):
+    stubs = {"systemctl": "echo LoadState=not-found", "crictl": "exit 127"} if is_known else {}
+    evidence = collect_evidence(tmp_path, **stubs)
+    assert (evidence.runtime_state == NOT_INSTALLED) is evidence.lacks_crictl is is_known
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 KERNEL_LOG_SECONDS, KUBELET_LOG_SECONDS = 3600.0, 900.0
+NOT_INSTALLED = "not installed"  # the state of a unit that systemd does not know
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +62,7 @@ class HostEvidence:
 
     containers: tuple[PodContainer, ...] | None = None
     failed_units: tuple[str, ...] | None = None
-    runtime_unit: str = ""  # crio or containerd; empty if neither is known to systemd
+    runtime_unit: str = ""  # crio or containerd; empty if systemd did not say
     runtime_state: str = ""  # of that unit
     runtime_timed_out: bool = False
     kernel_messages: tuple[HostMessage, ...] | None = None  # about memory and I/O, oldest first
@@ -73,7 +74,7 @@ class HostEvidence:
     memory_total: int | None = None
     mounts: DataMounts | None = None
     data_permissions: str = ""  # owner and mode of the data directory
-    moved_data: str = ""  # a directory next to etcd's that holds a recently written database
+    moved_data: str = ""  # the directory of a database that somebody has moved away
     addresses: tuple[str, ...] | None = None
     manifest_age: float | None = None
     # Whether the manifest differs from all revisions that the operator has installed on the host.
@@ -82,6 +83,8 @@ class HostEvidence:
     awaited_units: tuple[str, ...] | None = None  # those that start while the runtime's start is queued
     awaited_output: str = ""  # their last line
     pull_failure: PullFailure | None = None  # of those units or of etcd's sandbox, if one was seen
+    moved_manifests: tuple[str, ...] | None = None  # of missing pods, where OpenShift's procedures put them
+    lacks_crictl: bool = False
 
     def find_container(self, name: str) -> PodContainer | None:
         return next((container for container in self.containers or () if container.name == name), None)

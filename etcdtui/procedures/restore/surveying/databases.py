@@ -73,9 +73,9 @@ def add_openshift_identity(cluster: ClusterAccess, database: Survivor) -> Surviv
 
 
 def read_moved_databases(cluster: ClusterAccess, host: str) -> tuple[Survivor, ...]:
-    """Return the old databases in and next to etcd's directory. Raises the Runner's errors."""
+    """Return the databases that were moved aside on the host. Raises the Runner's errors."""
     layout = cluster.get_layout(host)
-    args = ("sh", "-c", _LIST_DATABASES_SCRIPT, "etcdtui-databases", layout.resolve(layout.data))
+    args = ("sh", "-c", _LIST_DATABASES_SCRIPT, "etcdtui-databases", layout.resolve(layout.data), layout.root)
     paths = query_host_state(cluster, host, (*layout.sudo, *args), timeout=READ_TIMEOUT)
     if paths is None:
         return (make_unlisted_entry(host, describe_unreadable_host(host)),)

@@ -13,6 +13,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.probes.host_evidence import (
+    NOT_INSTALLED,
     DataMounts,
     HostEvidence,
     HostMessage,
@@ -100,7 +101,13 @@ REVERSIBLE_FAULTS = {
         make_probe(WIPED, data=NO_DATA, evidence={"mounts": DataMounts("/d", "tmpfs", undeclared_path="/d")}),
         Cause.NOT_MOUNTED,
     ),
-    "data moved": (make_probe(WIPED, data=NO_DATA, evidence={"moved_data": "/d/old"}), Cause.DATA_WIPED),
+    "data moved": (make_probe(WIPED, data=NO_DATA, evidence={"moved_data": "/d/old"}), Cause.DATA_MOVED),
+    "no kubelet": (make_probe(kubelet=NOT_INSTALLED), Cause.KUBELET_FAILING),
+    "no runtime": (
+        make_probe(runtime_responded=False, evidence={"runtime_state": NOT_INSTALLED}),
+        Cause.RUNTIME_DOWN,
+    ),
+    "no crictl": (make_probe(runtime_responded=False, evidence={"lacks_crictl": True}), Cause.RUNTIME_DOWN),
     "other volume": (make_probe(WIPED), Cause.MISCONFIGURED),
     "other directory": (
         make_probe(
