@@ -10,6 +10,8 @@ from collections import Counter
 from copy import deepcopy
 from typing import Any, Final
 
+from etcdtui.redaction import is_secret_name
+
 MASK: Final = "<masked>"  # not base64, so an API server rejects a Secret that contains it
 _SERVER_METADATA: Final = (
     "uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
@@ -25,7 +27,22 @@ _SECRET_PATHS: Final = {
     "OAuthClient": ("secret", "additionalSecrets"),
     "OAuthAccessToken": ("authorizeToken", "refreshToken"),
     "BuildConfig": tuple(f"spec.triggers.{hook}.secret" for hook in _WEBHOOKS),
+    # Ignition files hold the pull secret, among others, in any of several encodings.
+    "MachineConfig": (
+        "spec.config.storage.files.contents.source",
+        "spec.config.storage.files.contents.httpHeaders",
+        "spec.config.storage.files.append",
+        "spec.config.storage.luks.keyFile",
+        "spec.config.passwd.users.passwordHash",
+    ),
+    "ControllerConfig": ("spec.internalRegistryPullSecret",),
+    "Config": ("spec.httpSecret",),  # of the image registry
 }
+# Text that is a secret in any kind: a private key, a URL with a password such as the proxy's, and a password
+# in embedded YAML such as a BMC's in install-config. A value with $ only refers to one.
+_SECRET_TEXT_PATTERN: Final = re.compile(
+    r"""PRIVATE KEY-----\s+[\w+/]|://[^\s/:@]*:[^\s/@$]+@|password: +["']?[^\s"'$]"""
+)
 
 
 def strip_server_fields(body: dict[str, Any]) -> dict[str, Any]:
@@ -37,14 +54,16 @@ def strip_server_fields(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
-    """Return a copy that shows no secret, or the object itself if its kind has none.
+    """Return a copy that shows no secret, or the object itself if it has none.
 
     An API server rejects the copy if any of the object's own fields is masked.
     """
     kind = str(body.get("kind"))
-    if kind not in ("Secret", "Template", "TemplateInstance", *_SECRET_PATHS):
+    if kind == "CustomResourceDefinition":  # its descriptions have examples
         return body
-    masked = deepcopy(body)
+    masked: dict[str, Any] = _mask_telling_values(body)
+    if kind not in ("Secret", "Template", "TemplateInstance", *_SECRET_PATHS) and masked == body:
+        return body
     if kind == "Secret":
         if values := masked.get("data"):
             masked["data"] = dict.fromkeys(values, MASK) if isinstance(values, dict) else MASK
@@ -55,11 +74,25 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
     for path in _SECRET_PATHS.get(kind, ()):
         _mask_path(masked, path.split("."))
     if kind == "Template":
-        _mask_template(masked)
+        _mask_template(masked, body)
     if kind == "TemplateInstance" and isinstance(spec := masked.get("spec"), dict):
-        _mask_template(spec.get("template"))
+        _mask_template(spec.get("template"), body["spec"].get("template"))
     if kind == "Secret" or kind in _SECRET_PATHS or masked != body:
         _mask_copies_in_annotations(masked)
+    return masked
+
+
+def _mask_telling_values(value: Any) -> Any:
+    """Return a copy without text that looks like a secret, or a variable that is named like one."""
+    if isinstance(value, list):
+        return [_mask_telling_values(item) for item in value]
+    if not isinstance(value, dict):
+        return _make_text_mask() if isinstance(value, str) and _SECRET_TEXT_PATTERN.search(value) else value
+    masked = {key: _mask_telling_values(item) for key, item in value.items()}
+    variables = masked.get("env")
+    for variable in variables if isinstance(variables, list) else ():
+        if isinstance(variable, dict) and is_secret_name(str(variable.get("name"))):
+            _mask_path(variable, ["value"])
     return masked
 
 
@@ -74,10 +107,11 @@ def _mask_copies_in_annotations(body: dict[str, Any]) -> None:
                 annotations[name] = MASK
 
 
-def _mask_template(template: Any) -> None:
+def _mask_template(template: Any, original: Any) -> None:
     """Mask the objects of an OpenShift template in place, and the parameters that fill their secrets."""
-    if not isinstance(template, dict) or not isinstance(objects := template.get("objects"), list):
+    if not isinstance(template, dict) or not isinstance(template.get("objects"), list):
         return
+    objects = original["objects"]
     template["objects"] = [mask_secrets(item) if isinstance(item, dict) else item for item in objects]
     if template["objects"] == objects:
         return

@@ -205,6 +205,43 @@ def test_secret_outside_its_own_field_is_masked(body):
     assert "hunter2" not in dump_yaml(mask_secrets(body))
 
 
+def make_machine_config(**config):
+    return {"kind": "MachineConfig", "spec": {"config": config}}
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        make_machine_config(storage={"files": [{"contents": {"source": "data:,hunter2"}}]}),
+        make_machine_config(storage={"files": [{"append": [{"source": "data:,hunter2"}]}]}),
+        make_machine_config(passwd={"users": [{"passwordHash": "hunter2"}]}),
+        {"kind": "ControllerConfig", "spec": {"internalRegistryPullSecret": "hunter2"}},
+        {"kind": "Config", "spec": {"httpSecret": "hunter2"}},
+        {
+            "kind": "Pod",
+            "spec": {"containers": [{"env": [{"name": "REGISTRY_HTTP_SECRET", "value": "hunter2"}]}]},
+        },
+        {"kind": "Proxy", "status": {"httpsProxy": "http://kim:hunter2@proxy.example:3128"}},
+        {"kind": "ConfigMap", "data": {"install-config": "bmc:\n  password: hunter2\n"}},
+        {"kind": "ConfigMap", "data": {"tls": "-----BEGIN EC PRIVATE KEY-----\nhunter2"}},
+    ],
+    ids=lambda body: body["kind"],
+)
+def test_secret_of_the_platform_is_masked_together_with_its_copy(body):
+    body = body | {"metadata": {"annotations": {"last-applied-configuration": json.dumps(body)}}}
+    assert "hunter2" not in dump_yaml(mask_secrets(body)) and "hunter2" in dump_yaml(body)
+
+
+def test_reference_to_a_secret_is_not_masked():
+    variables = [
+        {"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "db", "key": "password"}}},
+        {"name": "URL", "value": "postgres://shop:$(PASSWORD)@db:5432/shop"},
+        {"name": "CONFIG", "value": 'password: ""'},
+    ]
+    pod = {"kind": "Pod", "spec": {"containers": [{"env": variables}]}}
+    assert mask_secrets(pod) is pod
+
+
 @pytest.mark.parametrize("reference", ["${PASSWORD}", "${{PASSWORD}}", "user:${PASSWORD}"])
 @pytest.mark.parametrize("kind", ["Template", "TemplateInstance"])
 def test_template_hides_its_secret_parameters_and_their_copies_but_no_others(kind, reference):
