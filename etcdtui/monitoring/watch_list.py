@@ -465,4 +465,10 @@ class WatchList:
             health = assess_cluster(view).health
             removed_hosts = {host.name for host in view.hosts if is_host_outside_cluster(view, health, host)}
             hosts = [host for host in self.registry.list_hosts() if host.name not in removed_hosts]
+            # Whoever loads them may have only the API, which knows a host by its node's name.
+            nodes = {host.name: host.node for host in view.hosts}
+            hosts = [
+                replace(host, name=nodes.get(host.name) or host.name) if host.name == host.address else host
+                for host in hosts
+            ]
             self._saved_state.save_if_changed(view, hosts, self._own_names)

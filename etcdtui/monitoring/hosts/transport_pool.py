@@ -13,7 +13,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.command_log import CommandLog, LoggedRunner
 from etcdtui.monitoring.hosts.connections import RunnerFactory, is_local
-from etcdtui.monitoring.hosts.discovery import is_loopback
+from etcdtui.monitoring.hosts.discovery import is_loopback, list_member_hosts
 from etcdtui.monitoring.hosts.host_transport import ApiHostRunner, HostTransport
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.link import LinkLoad
@@ -174,6 +174,10 @@ def get_node_name(host: ConfiguredHost, view: ClusterView) -> str:
     # Behind forwarded ports, hosts share an address, and the only node that is left may be another's.
     taken_names = {other.node or other.name for other in view.hosts if other.name != host.name}
     at_address = [node.name for node in nodes if node.address == host.address]
+    if not nodes and host.name == host.address and view.members.value:  # a member has its node's name
+        at_address = [
+            name for name, address in list_member_hosts(view.members.value) if address == host.address
+        ]
     return at_address[0] if len(at_address) == 1 and at_address[0] not in taken_names else host.name
 
 

@@ -16,6 +16,7 @@ from etcdtui.config.cluster_names import UNIDENTIFIED
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.monitoring.hosts.discovery import list_member_hosts
 from etcdtui.monitoring.hosts.own_names import OwnNames, keep_valid_name
 from etcdtui.monitoring.readiness import is_reached_over_ssh
 from etcdtui.monitoring.state_directory.state_files import make_state_file_name, write_json_atomically
@@ -107,11 +108,10 @@ def load_inventory(path: Path, api_cluster: str = "") -> Inventory:
 def _read_inventory_file(path: Path) -> Inventory:
     try:
         raw = json.loads(path.read_text(encoding="utf-8"))
-        hosts = tuple((str(name), str(address)) for name, address in raw["hosts"])
-        raw_members = raw.get("members")
+        members = _parse_member_list(raw["members"]) if raw.get("members") else None
         return Inventory(
-            hosts,
-            _parse_member_list(raw_members) if raw_members else None,
+            _name_hosts([(str(name), str(address)) for name, address in raw["hosts"]], members),
+            members,
             float(raw["at"]),
             str(raw["speaking"]),
             str(raw.get("openshift_id", "")),
@@ -124,6 +124,17 @@ def _read_inventory_file(path: Path) -> Inventory:
         )
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return Inventory()
+
+
+def _name_hosts(hosts: list[tuple[str, str]], members: MemberList | None) -> tuple[tuple[str, str], ...]:
+    """Name a host that was saved under its address after the only member there."""
+    member_hosts = list_member_hosts(members) if members else []
+
+    def find_name(address: str) -> str:
+        names = [name for name, member_address in member_hosts if member_address == address]
+        return names[0] if len(names) == 1 else address
+
+    return tuple((find_name(address) if name == address else name, address) for name, address in hosts)
 
 
 def save_inventory(path: Path, inventory: Inventory) -> None:

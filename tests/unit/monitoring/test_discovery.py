@@ -121,6 +121,20 @@ def test_other_hosts_are_discovered_from_the_member_list(start_cluster):
     assert [(h.user, h.port) for h in connected] == [("core", 2222)] * 3, "all use the first host's login"
 
 
+def test_host_that_is_configured_by_its_address_is_saved_under_the_name_of_its_node(start_cluster, tmp_path):
+    cluster, _ = start_cluster(ClusterConfig("prod", (ConfiguredHost("10.0.0.1", "10.0.0.1"),)))
+    cluster._watchers._state.update_host("10.0.0.1", lambda host: replace(host, node="masternode1"))
+    cluster._watchers.persist_inventory()
+    assert load_inventory(get_inventory_path(tmp_path, "prod")).hosts == (("masternode1", "10.0.0.1"),)
+
+
+def test_host_that_was_saved_under_its_address_is_named_after_its_member(start_cluster, tmp_path):
+    inventory = Inventory((("192.168.50.10", "192.168.50.10"),), MEMBERS)
+    saved_inventory.save_inventory(get_inventory_path(tmp_path, "prod"), inventory)
+    cluster, _ = start_cluster(ClusterConfig("prod", discover=True))
+    assert wait_for_hosts(cluster, 1) == {"masternode1": "192.168.50.10"}
+
+
 def test_other_hosts_are_discovered_from_etcd_env_while_no_member_answers(start_cluster):
     config = clusters.make_config_from_ssh("core@192.168.50.10").get_cluster(None)
     cluster, _ = start_cluster(config)
