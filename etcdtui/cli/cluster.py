@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import argparse
 import os
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.cli.options import list_cluster_options
 from etcdtui.cli.terminal_output import print_warning
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.text import sanitize
@@ -82,7 +84,9 @@ def _select_by_flags(flags: dict[str, Any]) -> ClusterConfig:
     else:
         if kubeconfig is None and context is not None:
             kubeconfig = ""  # look for the context in oc's default kubeconfig
-        selected = select_host(flags["ssh"], kubeconfig, context, configured)
+        selected = select_host(
+            flags["ssh"], kubeconfig, context, add_saved_hosts(configured), flags.get("cluster")
+        )
     if problem is None:
         return selected
     print_warning(sanitize(problem, 1000))
@@ -101,6 +105,23 @@ def read_configured_clusters(path: Path) -> tuple[tuple[ClusterConfig, ...], str
         return clusters, None
     except ConfigError as error:
         return (), f"{error} Until the file is fixed or removed, all clusters are opened read-only."
+
+
+def add_saved_hosts(configured: Sequence[ClusterConfig]) -> list[ClusterConfig]:
+    """Give each entry without hosts those that it has discovered, so that --ssh recognises them.
+
+    A short name does not count, because many clusters have a master-0.
+    """
+    from etcdtui.config.clusters import ConfiguredHost
+    from etcdtui.config.selection import select_configured_cluster
+
+    def list_saved_hosts(entry: ClusterConfig) -> Iterator[ConfiguredHost]:
+        for name, address in load_saved_inventory(select_configured_cluster(entry, configured)).hosts:
+            yield ConfiguredHost(name, address)
+            if "." in name:
+                yield ConfiguredHost(name, name)
+
+    return [replace(entry, hosts=entry.hosts or tuple(list_saved_hosts(entry))) for entry in configured]
 
 
 def _select_cluster(config: Config, name: str | None) -> ClusterConfig:
@@ -155,34 +176,30 @@ def load_saved_inventory(config: ClusterConfig) -> Inventory:
     )
 
 
+def find_cluster_config(options: argparse.Namespace) -> ClusterConfig | None:
+    """Like ``load_cluster_config``, but return None if there is no cluster, and no option asks for one."""
+    from etcdtui.config.clusters import ClusterNotChosen
+
+    try:
+        return load_cluster_config(options)
+    except ConfigError as error:
+        if list_cluster_options(options) or isinstance(error, ClusterNotChosen):
+            raise
+        return None
+
+
 def list_backup_directories(options: argparse.Namespace) -> SearchDirectories:
-    """Return the local backup directories of the selected cluster, or of all clusters if none is selected."""
+    """Return the local backup directories of the selected cluster, or all of them if there is no cluster.
+
+    The backups of two clusters may have the same time stamp. Raises ConfigError.
+    """
     from etcdtui.cli.backup.shared_directories import list_shared_directories
     from etcdtui.config.user import get_backups_directory
 
-    flags = vars(options)
-    selecting_flags = [
-        flag for flag in ("cluster", "config", "ssh", "kubeconfig", "context") if flag in flags
-    ]
-    try:
-        config = _load_config(options)
-        names = [flags["cluster"]] if "cluster" in flags else [cluster.name for cluster in config.clusters]
-        clusters = [_select_cluster(config, name) for name in names]
-    except ConfigError:
-        if selecting_flags:
-            raise
-        clusters = []  # local backups need no cluster
-    directories = [cluster.backups.directory for cluster in clusters]
-    if selecting_flags:
-        shared_dirs = (
-            directory
-            for candidate in clusters
-            for directory in list_shared_directories(candidate, load_saved_inventory(candidate))
-        )
-        return (*dict.fromkeys(directories), *shared_dirs)
+    if config := find_cluster_config(options):
+        return (config.backups.directory, *list_shared_directories(config, load_saved_inventory(config)))
     backups_root = get_backups_directory("").parent  # it has one directory for each cluster
-    directories += sorted(path for path in backups_root.glob("*") if path.is_dir())
-    return tuple(dict.fromkeys(directories))
+    return tuple(sorted(path for path in backups_root.glob("*") if path.is_dir()))
 
 
 def make_cluster(config: ClusterConfig) -> Cluster:

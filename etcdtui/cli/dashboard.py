@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
     from etcdtui.monitoring.saved.loading import SavedCluster
     from etcdtui.ui.app import EtcdTui
+    from etcdtui.ui.terminal_app import TerminalApp
 
     MakeApp = Callable[[Cluster], EtcdTui]
 
@@ -50,8 +51,9 @@ def run_dashboard(options: argparse.Namespace) -> int:
         )
     if saved := load_saved_files(options, needs_keys=True):
         return _show_saved_cluster(saved, mouse=not options.no_mouse)
-    config = load_cluster_config(options)
-    require_valid_kubeconfig_flags(options, config)
+    config = _select_initial_cluster(options)
+    if config is not None:
+        require_valid_kubeconfig_flags(options, config)
     _require_terminal(
         Advice(
             "In a script, use",
@@ -61,6 +63,22 @@ def run_dashboard(options: argparse.Namespace) -> int:
         )
     )
     return _run_with_context_switching(options, config)
+
+
+def _select_initial_cluster(options: argparse.Namespace) -> ClusterConfig | None:
+    """Of several configured clusters, return that of oc's current context, or None to ask the user."""
+    from etcdtui.config.clusters import ClusterNotChosen, load_config
+    from etcdtui.config.selection import find_current_entry
+    from etcdtui.config.user import get_config_path
+
+    try:
+        return load_cluster_config(options)
+    except ClusterNotChosen:
+        entry = find_current_entry(load_config(vars(options).get("config") or get_config_path()).clusters)
+        if entry is None:
+            return None
+        options.cluster = entry.name  # for the commands that the dashboard prints, too
+        return load_cluster_config(options)
 
 
 def _require_terminal(hint: str, saved_paths: Sequence[Path] = ()) -> None:
@@ -81,7 +99,7 @@ def _show_saved_cluster(saved: SavedCluster, *, mouse: bool) -> int:
 
 
 @use_hint_style(None)
-def _run_with_context_switching(options: argparse.Namespace, config: ClusterConfig) -> int:
+def _run_with_context_switching(options: argparse.Namespace, config: ClusterConfig | None) -> int:
     """Run the dashboard until the user quits. Each cluster gets a new app, so that no state carries over."""
     from etcdtui.cli.contexts import Contexts
     from etcdtui.config.user import get_state_directory
@@ -92,9 +110,21 @@ def _run_with_context_switching(options: argparse.Namespace, config: ClusterConf
         return EtcdTui(cluster, Operations(cluster, get_state_directory()), contexts=contexts)
 
     contexts = Contexts(options, config)
-    cluster = make_cluster(config)
+    if config is not None:
+        cluster = make_cluster(config)
+    else:
+        from etcdtui.ui.cluster_chooser import ClusterChooser
+
+        chooser = ClusterChooser(contexts)
+        chooser.run(mouse=not options.no_mouse)
+        if chooser.failure:
+            raise chooser.failure
+        if chooser.chosen is None:
+            return _get_exit_code(chooser)
+        cluster = contexts.switch_to(chooser.chosen)
     while True:
-        app = _run_app(cluster, make_app, mouse=not options.no_mouse)
+        with use_hint_style(None, contexts.current_options):
+            app = _run_app(cluster, make_app, mouse=not options.no_mouse)
         if app.return_code or app.next_context is None:
             return _get_exit_code(app)
         cluster = contexts.switch_to(app.next_context)
@@ -130,5 +160,5 @@ def report_unfinished_run(app: EtcdTui) -> None:
             print(run.describe_interruption(), flush=True)
 
 
-def _get_exit_code(app: EtcdTui) -> int:
+def _get_exit_code(app: TerminalApp) -> int:
     return EXIT_INTERNAL_ERROR if app.return_code else 0  # the error was printed

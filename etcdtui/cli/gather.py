@@ -15,6 +15,7 @@ from etcdtui.cli.cluster import (
     make_cluster,
     require_usable_kubeconfig,
 )
+from etcdtui.cli.name_fields import print_cluster_name
 from etcdtui.cli.options import EXIT_ERROR, Commands, SharedOptions, parse_local_path
 from etcdtui.cli.terminal_output import ColouredText, Tone, print_line, print_warning, wrap_for_terminal
 from etcdtui.text import sanitize
@@ -76,6 +77,7 @@ def _print_archive(archive: SavedArchive) -> None:
     from etcdtui.model.assessment.assessment import assess_cluster
     from etcdtui.procedures.gather.readme import PRIVACY_NOTE
 
+    print_cluster_name(archive.view, as_json=False)
     assessment, path = assess_cluster(archive.view), sanitize(str(archive.path), 4000)
     print(wrap_for_terminal(f"{assessment.headline[0]}: {sanitize(assessment.health.summary, 1000)}"))
     for line in archive.missing:

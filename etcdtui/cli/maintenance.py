@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config, require_usable_kubeconfig
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_member, open_cluster, print_access_faults
 from etcdtui.cli.terminal_output import ColouredText, Tone, wrap_for_terminal
@@ -53,6 +54,7 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
 
     with open_cluster(config) as (cluster, _):
         view = observe_for_take_down(cluster)
+        print_cluster_name(view, as_json)
         try:
             member = find_member(view, node)
         except NotAllowed as refusal:
@@ -61,7 +63,8 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
             verdict = check_take_down(view, member.id)
             exit_code = EXIT_OK if verdict.allowed else EXIT_PARTIAL
         if as_json:
-            print(json.dumps({**_verdict_to_json(verdict), "not_read": unread_to_json(view)}, indent=2))
+            answer = {**names_to_json(view), **_verdict_to_json(verdict), "not_read": unread_to_json(view)}
+            print(json.dumps(answer, indent=2))
         else:
             for row in _format_rows(verdict):
                 print(wrap_for_terminal(row))

@@ -1,8 +1,11 @@
-"""The fields that name a cluster in JSON output."""
+"""Names the cluster that an answer is about, as fields in JSON and as a line of text."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TextIO
+
+from etcdtui.cli.terminal_output import ColouredText, Tone, apply_colours
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.view import ClusterView
@@ -14,3 +17,10 @@ def names_to_json(view: ClusterView) -> dict[str, str]:
     if view.former_name:
         fields["own_name"] = view.name
     return fields
+
+
+def print_cluster_name(view: ClusterView, as_json: bool, out: TextIO | None = None) -> None:
+    """Print the first line of an answer in text."""
+    if not as_json:
+        line = ColouredText("Cluster: ", (sanitize(view.name), Tone.STRONG))
+        print(apply_colours(line, out), file=out, flush=True)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
 from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.runs.plan_text import print_plan
 from etcdtui.cli.session import (
@@ -134,6 +135,7 @@ def plan_and_run(
     from etcdtui.monitoring.readiness import METRICS_WAIT_TIMEOUT, has_enough_metrics
 
     with open_cluster(config) as (cluster, operations):
+        print_cluster_name(cluster.view(), as_json)
         if needs_metrics:
             cluster.wait(has_enough_metrics, METRICS_WAIT_TIMEOUT)
         try:
@@ -148,13 +150,15 @@ def plan_and_run(
         if not as_json:
             print_access_faults(cluster.view())
         if dry_run:
-            print_plan(procedure, as_json=as_json)
+            print_plan(procedure, as_json=as_json, names=names_to_json(cluster.view()))
             return EXIT_OK
         if not yes:
-            print_plan(procedure, as_json=as_json)
+            print_plan(procedure, as_json=as_json, names=names_to_json(cluster.view()))
             print_wrapped("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
             return EXIT_PARTIAL
-        return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+        return run_to_completion(
+            procedure, operations, cluster.view(), yes=yes, as_json=as_json, verbose=verbose
+        )
 
 
 def _print_nothing_to_do(outcome: NothingToDo, view: ClusterView, as_json: bool) -> None:
@@ -169,7 +173,7 @@ def _print_nothing_to_do(outcome: NothingToDo, view: ClusterView, as_json: bool)
         event["not_read"] = unread_to_json(view)
         if isinstance(outcome, NoItemToChange):
             event["objects"] = item_groups_to_json(outcome.item_groups)
-        print(json.dumps(event))
+        print(json.dumps({**event, **names_to_json(view)}))
     else:
         print(wrap_for_terminal(sanitize(str(outcome), 4000)))
         print_unread_sources(view)

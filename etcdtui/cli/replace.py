@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import Advice, attach_command
 from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.cli.runs.dry_run import (
     EXIT_PLAN_READY,
@@ -80,8 +81,9 @@ def _run_replace_command(options: argparse.Namespace) -> int:
         )
     server = read_manifest(options.manifest) if options.manifest else ServerChoice(spare=options.spare)
     with open_cluster(load_cluster_config(options)) as (cluster, operations):
+        view = cluster.view()
+        print_cluster_name(view, options.json)
         try:
-            view = cluster.view()
             node = find_node(view, options.node) if options.node else _find_unnamed_node(view)
             request = ReplaceRequest(
                 node.member_id,
@@ -95,7 +97,8 @@ def _run_replace_command(options: argparse.Namespace) -> int:
             _print_replace_refusal(refusal, cluster.view(), options.json)
             return EXIT_REFUSED
     if options.json:
-        print(json.dumps(dry_run_to_json(procedure, _plan_to_json(procedure, node)), indent=2))
+        plan = dry_run_to_json(procedure, _plan_to_json(procedure, node))
+        print(json.dumps({**names_to_json(view), **plan}, indent=2))
     else:
         print_dry_run(procedure, steps=options.steps)
         print(f"\n{wrap_for_terminal(_advise_running(node.name, options))}")

@@ -12,6 +12,7 @@ from etcdtui.advice_text import Advice
 from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.runs.dry_run import (
     EXIT_PLAN_READY,
@@ -121,6 +122,7 @@ def show_restore_plan(
     from etcdtui.stores.search import STAMP_PATTERN
 
     with open_cluster(config) as (cluster, operations):
+        print_cluster_name(cluster.view(), as_json)
         backup = backup and resolve_last_to_stamp(backup, cluster)
         backup_error = None  # reported later, together with the advice
         try:
@@ -155,7 +157,7 @@ def show_restore_plan(
             return EXIT_REFUSED
         advice = advise_on_survey(surveys[-1])
         if as_json:
-            print(json.dumps(_plan_to_json(advice, procedure), indent=2))
+            print(json.dumps({**names_to_json(cluster.view()), **_plan_to_json(advice, procedure)}, indent=2))
         else:
             _print_advice(advice, details=steps)
             print_dry_run(procedure, steps=steps)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, open_cluster, print_refusal, run_to_completion
 from etcdtui.cli.terminal_output import print_wrapped, wrap_for_terminal
@@ -20,6 +21,7 @@ from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
+    from etcdtui.model.cluster.view import ClusterView
     from etcdtui.procedures.interruptions import Interruption
     from etcdtui.procedures.service import Operations
 
@@ -97,6 +99,7 @@ def resume_procedure(
     from etcdtui.procedures.engine.procedure import uncover_gates
 
     with open_cluster(config) as (cluster, operations):
+        print_cluster_name(cluster.view(), as_json)
         try:
             # An adopted run that cannot be resumed needs nothing more.
             if run_id and adopt and operations.adopt(run_id) and not operations.can_resume(run_id):
@@ -105,7 +108,7 @@ def resume_procedure(
                     sys.stderr,
                 )
                 if as_json:
-                    _print_interruptions((), cluster.view().name, as_json)
+                    _print_interruptions((), cluster.view(), as_json)
                 return EXIT_OK
             if run_id:
                 interrupted = [operations.get_interruption(run_id)]
@@ -124,12 +127,12 @@ def resume_procedure(
                         return EXIT_OK
                     print_wrapped(f"etcdtui: {notice}", sys.stderr)
             if len(interrupted) != 1:
-                _print_interruptions(interrupted, cluster.view().name, as_json)
+                _print_interruptions(interrupted, cluster.view(), as_json)
                 return EXIT_SEVERAL_INTERRUPTED if interrupted else EXIT_OK
             (interruption,) = interrupted
             cluster.wait(is_view_complete, SOURCES_TIMEOUT)  # to know which cluster this is
             if close:
-                return _close_run(operations, interruption, as_json)
+                return _close_run(operations, interruption, cluster.view(), as_json)
             procedure = uncover_gates(operations.resume(interruption))
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), as_json)
@@ -138,7 +141,9 @@ def resume_procedure(
             print_wrapped(sanitize(f"{interruption.message} {interruption.current_state}".strip(), 4000))
             if interruption.should_close:
                 print_wrapped(Advice(_CLOSE_ADVICE, format_cli_command("resume --close")))
-        return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+        return run_to_completion(
+            procedure, operations, cluster.view(), yes=yes, as_json=as_json, verbose=verbose
+        )
 
 
 def _require_closable(run: Interruption) -> None:
@@ -150,12 +155,13 @@ def _require_closable(run: Interruption) -> None:
         )
 
 
-def _close_run(operations: Operations, run: Interruption, as_json: bool) -> int:
+def _close_run(operations: Operations, run: Interruption, view: ClusterView, as_json: bool) -> int:
     from etcdtui.procedures.interruptions import CLOSE_REASON
 
     _require_closable(run)
     operations.abandon(run, CLOSE_REASON)
-    print(json.dumps({"event": "closed", "id": run.id}) if as_json else f"Closed the run {run.id}.")
+    event = {"event": "closed", "id": run.id, **names_to_json(view)}
+    print(json.dumps(event) if as_json else f"Closed the run {run.id}.")
     return EXIT_OK
 
 
@@ -184,16 +190,16 @@ def _describe_foreign_run(operations: Operations) -> str:
     return advice
 
 
-def _print_interruptions(interruptions: Sequence[Interruption], cluster: str, as_json: bool) -> None:
+def _print_interruptions(interruptions: Sequence[Interruption], view: ClusterView, as_json: bool) -> None:
     if as_json:
         runs = [
             {"id": interruption.id, "sentence": interruption.message, "truth": interruption.current_state}
             for interruption in interruptions
         ]
-        print(json.dumps({"event": "interrupted", "runs": runs}))
+        print(json.dumps({"event": "interrupted", "runs": runs, **names_to_json(view)}))
         return
     if not interruptions:
-        print(f"Nothing on {sanitize(cluster)} was interrupted.")
+        print(f"Nothing on {sanitize(view.name)} was interrupted.")
         return
     width = max(len(interruption.id) for interruption in interruptions)
     print(f"{'ID':<{width}}  STATE")

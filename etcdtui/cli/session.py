@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import make_cluster
+from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.options import suggest_log_file
 from etcdtui.cli.runs.dry_run import print_lines, refusal_details_to_json
 from etcdtui.cli.terminal_output import ColouredText, StatusLine, Tone, wrap_for_terminal
@@ -126,14 +127,25 @@ def find_member(view: ClusterView, name: str) -> Member:
 
 
 def run_to_completion(
-    procedure: Procedure, operations: Operations, *, yes: bool, as_json: bool, verbose: bool
+    procedure: Procedure,
+    operations: Operations,
+    view: ClusterView,
+    *,
+    yes: bool,
+    as_json: bool,
+    verbose: bool,
 ) -> int:
     """Run a procedure. Return 0 if it is done, 1 if it did less than planned, and 2 if it is not done."""
     from etcdtui.cli.runs.headless import Console, run_headless
     from etcdtui.procedures.states import Ending
 
     console = Console(
-        procedure, yes=yes, as_json=as_json, verbose=verbose, advise=operations.advise_after_run
+        procedure,
+        yes=yes,
+        as_json=as_json,
+        verbose=verbose,
+        advise=operations.advise_after_run,
+        names=names_to_json(view),
     )
     finished = run_headless(console, operations.run)
     if finished.ending is Ending.DONE:

@@ -11,8 +11,9 @@ from dataclasses import asdict
 from typing import Any
 
 from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
-from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_path
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, name_cluster_of, resolve_last_to_path
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
+from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import open_cluster
 from etcdtui.cli.terminal_output import StatusLine, format_progress_bar, is_terminal, wrap_for_terminal
@@ -78,29 +79,34 @@ class _ProgressLine(ReadProgress):
 def _run_space_command(options: argparse.Namespace) -> int:
     progress = _ProgressLine()
     try:
-        report = _make_report(options, progress)
+        names, report = _make_report(options, progress)
     finally:
         progress.status_line.clear()
     if options.json:
-        print(json.dumps(space_report_to_json(report), indent=2))
+        print(json.dumps({**names, **space_report_to_json(report)}, indent=2))
     else:
         print("\n".join(format_space_report(report)))
     return 0
 
 
-def _make_report(options: argparse.Namespace, progress: ReadProgress) -> SpaceReport:
-    """Measure the backup or the running cluster, and add the growth since the baseline, if there is one."""
+def _make_report(options: argparse.Namespace, progress: ReadProgress) -> tuple[dict[str, str], SpaceReport]:
+    """Measure the backup or the running cluster, and add the growth since the baseline, if there is one.
+
+    Also return the fields that name the cluster.
+    """
     # Measure the baseline first, so that a mistyped name fails before the cluster is put under load.
     baseline = _measure_backup(options.since, options, progress) if options.since is not None else None
     if options.backup is not None:
         report = SpaceReport(*_measure_backup(options.backup, options, progress))
+        names = name_cluster_of(options.backup, options)
     else:
         with open_cluster(load_cluster_config(options)) as (cluster, _):
             cluster.wait(are_locations_listed, STORES_GRACE_SECONDS)
             report = build_cluster_report(cluster, progress)
+            names = names_to_json(cluster.view())
             if baseline is None:
-                return add_growth_since_last_backup(report, cluster.view(), progress)
-    return add_growth(report, *baseline) if baseline else report
+                return names, add_growth_since_last_backup(report, cluster.view(), progress)
+    return names, add_growth(report, *baseline) if baseline else report
 
 
 def _measure_backup(

@@ -22,7 +22,7 @@ from etcdtui.config.user import get_backups_directory
 from etcdtui.errors import ConfigError
 from etcdtui.openshift.paths import PATH_FIELDS, Layout
 from etcdtui.stores.factory import BackupsConfig, StoreConfig
-from etcdtui.text import describe_exception
+from etcdtui.text import describe_exception, join_with_and
 
 SSH_PORT = 22
 TRANSPORTS = ("ssh", "api")
@@ -129,6 +129,10 @@ def _get_separate_backup_directory(name: str) -> Path:
     return get_backups_directory(qualify_name(name, name))
 
 
+class ClusterNotChosen(ConfigError):
+    """Several clusters are configured, and no option selects one."""
+
+
 @dataclass(frozen=True, slots=True)
 class Config:
     """All configured clusters, in the order of the file."""
@@ -137,13 +141,19 @@ class Config:
     path: Path | None = None
 
     def get_cluster(self, name: str | None) -> ClusterConfig:
-        """Return the cluster called ``name``, or the first one for None. Raises ConfigError."""
+        """Return the cluster called ``name``, or the only one for None. Raises ConfigError."""
+        names = [cluster.name for cluster in self.clusters]
         if name is None:
+            if len(names) > 1:
+                listing = join_with_and(sorted(names))
+                raise ClusterNotChosen(
+                    f"There are several clusters{_format_path_suffix(self.path)}: {listing}.",
+                    "Choose one with --cluster NAME.",
+                )
             return self.clusters[0]
         for cluster in self.clusters:
             if cluster.name == name:
                 return cluster
-        names = [cluster.name for cluster in self.clusters]
         raise ConfigError(
             f"There is no cluster {name!r}{_format_path_suffix(self.path)}.", suggest_choice(name, names)
         )
@@ -237,10 +247,15 @@ def _resolve_backup_directory_clash(cluster: ClusterConfig, configured: list[Clu
 def make_config_from_ssh(target: str, **changes: Any) -> Config:
     """Return a configuration for ``core@masternode1`` or ``core@masternode1:2222``. Raises ConfigError."""
     host = parse_ssh_target(target, f"--ssh {target!r}", Layout())
-    cluster = ClusterConfig(host.name, (host,), discover=True)
-    if host.port not in (None, SSH_PORT):  # forwarded ports of one host lead to different clusters
-        cluster = ClusterConfig(f"{host.name}_{host.port}", (host,), discover=True, former_names=(host.name,))
-    return Config((replace(cluster, released_name=host.name, **changes),))
+    name = name_after_host(host)
+    former_names = () if name == host.name else (host.name,)
+    cluster = ClusterConfig(name, (host,), discover=True, former_names=former_names, released_name=host.name)
+    return Config((replace(cluster, **changes),))
+
+
+def name_after_host(host: ConfiguredHost) -> str:
+    """Return the name of the records of --ssh. Forwarded ports of one host lead to different clusters."""
+    return host.address if host.port in (None, SSH_PORT) else f"{host.address}_{host.port}"
 
 
 def parse_ssh_target(target: str, origin: str, layout: Layout) -> ConfiguredHost:

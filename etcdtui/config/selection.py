@@ -1,13 +1,14 @@
 """Selects the configuration that a cluster is opened with.
 
-A cluster has the same name, read_only and host_api no matter how it is selected. Each function takes all
-clusters of clusters.toml as ``configured``.
+A cluster has the same name, stores, read_only and host_api no matter how it is selected. Each function takes
+all clusters of clusters.toml as ``configured``.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from etcdtui.config import clusters
 from etcdtui.config.cluster_names import (
@@ -18,7 +19,9 @@ from etcdtui.config.cluster_names import (
 )
 from etcdtui.config.clusters import SSH_PORT, ClusterConfig, ConfiguredHost
 from etcdtui.config.kube_contexts import find_server, list_former_names, read_contexts
+from etcdtui.config.user import get_backups_directory
 from etcdtui.model.backups.file_names import make_safe_name
+from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.stores.factory import BackupsConfig
 
 INSTALLER_CONTEXT = "admin"  # in the kubeconfig of every OpenShift
@@ -26,6 +29,7 @@ INSTALLER_CONTEXT = "admin"  # in the kubeconfig of every OpenShift
 
 def select_configured_cluster(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
     """Return a cluster of clusters.toml, pinned to the current context if it does not name one."""
+    config = replace(config, other_directories=_list_ssh_directories(config))
     if config.kubeconfig is None:
         return _add_former_names(config, configured)
     context, server = find_server(config.kubeconfig, config.context)
@@ -65,8 +69,16 @@ def select_listed_context(
         read_only=config.read_only,
         host_api=config.host_api,
         api_cluster=config.api_cluster,
+        other_directories=_list_ssh_directories(entry),
     )
     return _add_former_names(entry, configured, config.name, *config.former_names)
+
+
+def find_current_entry(configured: Sequence[ClusterConfig]) -> ClusterConfig | None:
+    """Return the one entry that is certain to be the cluster of oc's current context."""
+    _, server = find_server(None, None)
+    matches = [entry for entry in _find_by_endpoint(server, configured) if _is_same_cluster(entry, server)]
+    return matches[0] if len(matches) == 1 else None
 
 
 def _match_context(
@@ -86,15 +98,21 @@ def _match_context(
 
 
 def select_host(
-    target: str, kubeconfig: str | None, context: str | None, configured: Sequence[ClusterConfig]
+    target: str,
+    kubeconfig: str | None,
+    context: str | None,
+    configured: Sequence[ClusterConfig],
+    name: str | None = None,
 ) -> ClusterConfig:
     """Return the configuration for --ssh, sharing the records of the clusters.toml entry that lists the host.
 
-    If ``kubeconfig`` is None, no API is used. Raises ConfigError.
+    ``name`` is the entry that the user says it belongs to, which counts unless only others list it. If
+    ``kubeconfig`` is None, no API is used. Raises ConfigError.
     """
     config = clusters.make_config_from_ssh(target, kubeconfig=kubeconfig, context=context).get_cluster(None)
     owners = [entry for entry in configured if _has_host(entry, config.hosts[0])]
-    related = list(owners)
+    named = [entry for entry in owners or configured if entry.name == name]
+    related, owners = [*owners, *named], named or owners
     names = config.former_names
     if kubeconfig is not None:
         context, server = find_server(kubeconfig, context)
@@ -124,21 +142,33 @@ def _apply_restrictions(config: ClusterConfig, others: Sequence[ClusterConfig]) 
 def _adopt_entry_name(
     entry: ClusterConfig, config: ClusterConfig, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
-    """Return ``config`` with the name and colour of its clusters.toml entry, but none of its other settings.
+    """Return ``config`` with the name, the colour and the backup locations of its clusters.toml entry.
 
-    Flags are how a user bypasses the entry's hosts and SSH options. Also, a timer that runs with flags must
-    neither prune the entry's backups nor displace them with its own.
+    Flags are how a user bypasses the entry's hosts and SSH options. A timer that runs with flags must not
+    prune the entry's directory or stores, so their retention rules are left out.
     """
     config = _avoid_name_clash(config, [other for other in configured if other.name != entry.name])
     named = replace(
         config,
         name=entry.name,
         colour=entry.colour,
+        backups=replace(
+            entry.backups,
+            directory=config.backups.directory,
+            keep=RetentionRule(),
+            entry_directory=entry.backups.directory,
+        ),
+        stores=tuple(replace(store, keep=RetentionRule()) for store in entry.stores),
         flags_name=config.name,
-        other_directories=(entry.backups.directory,),
+        other_directories=(entry.backups.directory, *_list_ssh_directories(entry)),
     )
     entry_names = select_configured_cluster(entry, configured).former_names
     return _add_former_names(named, configured, config.name, *entry_names)
+
+
+def _list_ssh_directories(entry: ClusterConfig) -> tuple[Path, ...]:
+    """Return the directories of the backups that were taken with --ssh and one of the entry's hosts."""
+    return tuple(get_backups_directory(clusters.name_after_host(host)) for host in entry.hosts)
 
 
 def _avoid_name_clash(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:

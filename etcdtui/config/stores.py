@@ -38,7 +38,9 @@ _SECRET_KEY_HINTS = {
 
 def parse_backups_config(table: ConfigTable) -> BackupsConfig:
     """Parse ``[clusters.NAME.backups]``. Raises ConfigError."""
-    table.reject_unknown_keys({config_field.name for config_field in fields(BackupsConfig)})
+    table.reject_unknown_keys(
+        {config_field.name for config_field in fields(BackupsConfig)} - {"entry_directory"}
+    )
     max_age = table.get_number("max_age", integer=False)
     if max_age == 0:
         raise ConfigError(f"max_age in {table.location} must be more than 0 hours.")

@@ -16,7 +16,9 @@ _style = DASHBOARD_HINTS
 
 
 @contextmanager
-def use_hint_style(cluster_options: Sequence[str] | None) -> Iterator[None]:
+def use_hint_style(
+    cluster_options: Sequence[str] | None, dashboard_options: Sequence[str] = ()
+) -> Iterator[None]:
     """Set the style of hints inside the block.
 
     With ``cluster_options``, the options that selected the cluster, hints are commands. With None, they are
@@ -24,7 +26,7 @@ def use_hint_style(cluster_options: Sequence[str] | None) -> Iterator[None]:
     """
     global _style
     previous = _style
-    _style = HintStyle(None if cluster_options is None else tuple(cluster_options))
+    _style = HintStyle(None if cluster_options is None else tuple(cluster_options), tuple(dashboard_options))
     try:
         yield
     finally:

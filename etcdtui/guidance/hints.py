@@ -33,10 +33,11 @@ class HintStyle:
     """How hints are worded.
 
     With ``cluster_options``, the options that selected the cluster, hints are commands. With None, they are
-    the keys of the dashboard.
+    the keys of the dashboard, and the few commands that it prints get ``dashboard_options``.
     """
 
     cluster_options: tuple[str, ...] | None = None
+    dashboard_options: tuple[str, ...] = ()
 
     def choose_wording(self, dashboard: str, command_line: str) -> str:
         """Return the wording for this style."""
@@ -44,7 +45,7 @@ class HintStyle:
 
     def format_cli_command(self, subcommand: str = "", *arguments: str) -> str:
         """Format an etcdtui command that targets the cluster. ``arguments`` are quoted for a shell."""
-        cluster_options = self.cluster_options or ()
+        cluster_options = self.cluster_options or self.dashboard_options
         return ShellCommand(shlex.join(("etcdtui", *cluster_options, *subcommand.split(), *arguments)))
 
     def format_command(self, key: WriteKey) -> str:

@@ -53,6 +53,7 @@ class BackupLocations:
     rule_on_hosts: RetentionRule = field(default_factory=RetentionRule)
     max_age: float = 86400.0
     former_directories: tuple[Path, ...] = ()
+    entry_directory: Path | None = None  # the one of them that only this cluster uses
 
     def get_backup_directory(self, name: str) -> Path:
         """Return the local directory of the backup ``name``, or the one that a new backup would use."""

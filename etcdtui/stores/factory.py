@@ -41,6 +41,7 @@ class BackupsConfig:
     keep_on_hosts: RetentionRule = field(default_factory=RetentionRule)
     max_age: float = DEFAULT_MAX_AGE_HOURS
     age_identity: str | None = None
+    entry_directory: Path | None = None  # if flags have opened a cluster of clusters.toml, its own directory
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +103,7 @@ def open_backup_locations(
         rule_on_hosts=backups.keep_on_hosts,
         max_age=backups.max_age * 3600,  # from hours to seconds
         former_directories=tuple(former_directories),
+        entry_directory=backups.entry_directory,
     )
 
 

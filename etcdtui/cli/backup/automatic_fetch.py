@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import argparse
+import os
 import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, TypeVar
 
 from etcdtui.advice_text import Advice
-from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
+from etcdtui.cli.cluster import find_cluster_config, list_backup_directories
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
+from etcdtui.cli.terminal_output import print_wrapped
 from etcdtui.errors import ConfigError, DamagedBackup, NeedsFetch, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -30,16 +33,15 @@ def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
     from etcdtui.local_files import PART_SUFFIX
     from etcdtui.stores.search import STAMP_PATTERN, find_local_backups
 
-    if not STAMP_PATTERN.fullmatch(reference):
+    if not STAMP_PATTERN.fullmatch(reference) or os.path.exists(reference):
         return
+    if (config := find_cluster_config(options)) is None:
+        return  # the command's own search says what is missing
+    print_wrapped(f"etcdtui: Using {reference} of {sanitize(config.name)}.", sys.stderr)
     with suppress(ConfigError):
         matches = find_local_backups(reference, lambda: list_backup_directories(options))
         if not all(any(match.directory.glob(f"*{reference}*{PART_SUFFIX}")) for match in matches):
             return  # otherwise, a download was interrupted
-    try:
-        config = load_cluster_config(options)
-    except ConfigError:
-        return  # the command's own search says what is missing
     with open_cluster(config) as (cluster, operations):
         cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
         try:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
     EXIT_FAILED,
@@ -128,7 +129,8 @@ def _override_retention(config: ClusterConfig, rule: RetentionRule | None) -> Cl
     if rule is None:
         return config
     stores = tuple(store if store.keep.is_empty else replace(store, keep=rule) for store in config.stores)
-    host_rule = config.backups.keep_on_hosts if config.backups.keep_on_hosts.is_empty else rule
+    keeps_host_rule = config.backups.keep_on_hosts.is_empty or config.flags_name  # it is the entry's
+    host_rule = config.backups.keep_on_hosts if keeps_host_rule else rule
     return replace(config, backups=replace(config.backups, keep=rule, keep_on_hosts=host_rule), stores=stores)
 
 
@@ -156,6 +158,7 @@ def take_backup(
     configured_stores = [store.name for store in config.stores]
     check_names("store", stores or (), configured_stores)
     with open_cluster(config) as (cluster, operations):
+        print_cluster_name(cluster.view(), as_json)
         exit_code = EXIT_FAILED
         try:
             _warn_about_interrupted_runs(operations)
@@ -166,7 +169,9 @@ def take_backup(
             for problem in find_store_problems(cluster.view(), stores or configured_stores):
                 print_warning(f"a store is failing: {problem}")
             procedure = operations.plan(BackupRequest(host, stores, second_node, force))
-            exit_code = run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+            exit_code = run_to_completion(
+                procedure, operations, cluster.view(), yes=yes, as_json=as_json, verbose=verbose
+            )
             if second_node and not procedure.get_decision(BackupDecision).second:
                 exit_code = max(exit_code, EXIT_PARTIAL)  # no other node could take the copy
         except NotAllowed as refusal:
@@ -197,6 +202,7 @@ def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | N
         if as_json:
             print(json.dumps(backups_text.backups_to_json(view), indent=2))
         else:
+            print_cluster_name(view, as_json)
             header, *lines = backups_text.format_backup_table(view)
             print(wrap_for_terminal(header))
             for index, line in enumerate(lines):
@@ -232,6 +238,7 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
     from etcdtui.procedures.states import Ending
 
     with open_cluster(config) as (cluster, operations):
+        print_cluster_name(cluster.view(), as_json)
         cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
         try:
             procedure = operations.plan(PruneRequest())
@@ -239,7 +246,12 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
             print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
         console = Console(
-            procedure, yes=yes, as_json=as_json, verbose=verbose, advise=operations.advise_after_run
+            procedure,
+            yes=yes,
+            as_json=as_json,
+            verbose=verbose,
+            advise=operations.advise_after_run,
+            names=names_to_json(cluster.view()),
         )
         finished = run_headless(console, operations.run)
         get_rule = make_rule_lookup(cluster.backup_locations)

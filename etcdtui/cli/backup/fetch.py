@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.cli.session import (
     EXIT_FAILED,
@@ -76,12 +77,17 @@ def fetch_backup(
     if store is not None:
         check_names("store", [store], [configured_store.name for configured_store in config.stores])
     with open_cluster(config) as (cluster, operations):
+        print_cluster_name(cluster.view(), as_json)
         view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
         copies = [backup.find_copy(LOCAL_MACHINE) for backup in view.known_backups if backup.stamp == stamp]
         if any(copy is not None and copy.is_verified and not copy.encrypted for copy in copies):
             message = f"Backup {sanitize(stamp, 40)} is already on this machine and verified."
             if as_json:
-                print(json.dumps({"event": "finished", "ending": "done", "sentence": message}))
+                print(
+                    json.dumps(
+                        {"event": "finished", "ending": "done", "sentence": message, **names_to_json(view)}
+                    )
+                )
             else:
                 print(message)
             return EXIT_OK
@@ -90,4 +96,6 @@ def fetch_backup(
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
-        return run_to_completion(procedure, operations, yes=False, as_json=as_json, verbose=verbose)
+        return run_to_completion(
+            procedure, operations, cluster.view(), yes=False, as_json=as_json, verbose=verbose
+        )

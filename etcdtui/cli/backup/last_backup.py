@@ -1,63 +1,72 @@
-"""Finds the backup that the argument ``last`` stands for.
-
-That is ``find_last_backup`` of the cluster's view. Commands that only read a file first search this machine
-for the same result, so that they need no cluster while it has a verified backup. Otherwise they only name it.
-"""
+"""Finds the backup that the argument ``last`` stands for: the one that a restore would propose."""
 
 from __future__ import annotations
 
 import argparse
 import os
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
-from etcdtui.advice_text import Advice
-from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
+from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
+from etcdtui.cli.cluster import find_cluster_config, list_backup_directories, load_cluster_config
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
 from etcdtui.cli.terminal_output import print_wrapped
-from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.guidance.current_hints import format_cli_command
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.locations import Backup
-    from etcdtui.model.backups.manifest import Manifest
+    from etcdtui.model.cluster.view import ClusterView
     from etcdtui.monitoring import Cluster
-    from etcdtui.stores.search import SearchDirectories, SharedDirectory
+    from etcdtui.stores.search import SearchDirectories
 
 LAST_BACKUP = "last"
-LAST_BACKUP_HELP = "last for the newest verified backup on this machine"
+LAST_BACKUP_HELP = "last for the cluster's newest backup, wherever it is"
 
 
 def resolve_last_to_path(argument: str, options: argparse.Namespace) -> str:
-    """Return the snapshot that ``last`` stands for, and any other argument unchanged.
+    """Return the snapshot that ``last`` stands for, fetched if necessary, and any other argument unchanged.
 
-    Raises ConfigError, which names the newest backup elsewhere.
+    Raises ConfigError, DamagedBackup and NotAllowed.
     """
     if not _means_last_backup(argument):
         return argument
-    directories, cluster_name, openshift_id = find_search_scope(options)
-    try:
-        return str(find_last_reliable_backup(directories, cluster_name, openshift_id))
-    except ConfigError:
-        if not cluster_name:
-            raise
-    with open_cluster(load_cluster_config(options)) as (cluster, _):
-        backup = _choose_last_backup(cluster)
-    # Once it is verified here, it would be the last one for good, and a weekly job would never move on.
-    raise ConfigError(
-        f"This machine has no verified backup of {sanitize(cluster_name)}. "
-        f"The newest backup is {backup.stamp} ({sanitize(join_with_and(backup.location_labels))}).",
-        "To use that one, give its time stamp instead of last.",
-    )
+    from etcdtui.procedures.backup.downloads.fetch_plan import make_fetch_refusal
+    from etcdtui.procedures.backup.local_backups import require_local_snapshot
+    from etcdtui.procedures.recover.backup_choice import find_local_backup
+
+    def find_snapshot() -> Path:
+        view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
+        proposed = _choose_backup(view)
+        if (backup := find_local_backup(view, proposed.stamp)) is None:
+            raise make_fetch_refusal(proposed)
+        _print_choice(view, backup)
+        return require_local_snapshot(backup)
+
+    with open_cluster(load_cluster_config(options)) as (cluster, operations):
+        return str(plan_after_fetch(operations, find_snapshot))
 
 
 def resolve_last_to_stamp(argument: str, cluster: Cluster) -> str:
-    """Return the stamp that ``last`` stands for, and any other argument unchanged. Raises ConfigError."""
-    return _choose_last_backup(cluster).stamp if _means_last_backup(argument) else argument
+    """Return the stamp that ``last`` stands for, and any other argument unchanged.
+
+    Raises ConfigError and NotAllowed.
+    """
+    if not _means_last_backup(argument):
+        return argument
+    return _choose_backup(cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)).stamp
+
+
+def name_cluster_of(argument: str, options: argparse.Namespace) -> dict[str, str]:
+    """Return the JSON field of the cluster that a time stamp or ``last`` refers to. A file has none."""
+    from etcdtui.stores.search import STAMP_PATTERN
+
+    is_file = os.path.exists(argument) or not (argument == LAST_BACKUP or STAMP_PATTERN.fullmatch(argument))
+    config = None if is_file else find_cluster_config(options)
+    return {"cluster": config.name} if config else {}
 
 
 def _means_last_backup(argument: str) -> bool:
@@ -65,29 +74,26 @@ def _means_last_backup(argument: str) -> bool:
     return argument == LAST_BACKUP and not os.path.exists(argument)
 
 
-def _choose_last_backup(cluster: Cluster) -> Backup:
-    """Also tell the user about a newer backup that is passed over. Raises ConfigError."""
-    from etcdtui.model.planning.backup_proposal import (
-        describe_missing_proposal,
-        find_last_backup,
-        find_proposed_backup,
-    )
+def _choose_backup(view: ClusterView) -> Backup:
+    from etcdtui.procedures.recover.backup_choice import require_proposed_backup
 
-    view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
-    last, newest = find_last_backup(view), find_proposed_backup(view)
-    if last is None:
-        raise ConfigError(
-            describe_missing_proposal(view),
-            Advice("Specify a file, or list all backups:", format_cli_command("backups")),
-        )
-    if newest is not None and newest.stamp != last.stamp:
-        locations = sanitize(join_with_and(newest.location_labels))
-        print_wrapped(
-            f"Using {last.stamp}, the newest verified backup on this machine. The backup {newest.stamp} "
-            f"({locations}) has newer data. To use that one, give its time stamp instead of last.",
-            sys.stderr,
-        )
-    return last
+    try:
+        return require_proposed_backup(view)
+    except NotAllowed as refusal:
+        if refusal.code is Refusal.NO_BACKUP:
+            raise ConfigError(refusal.message, refusal.hint) from refusal
+        raise
+
+
+def _print_choice(view: ClusterView, backup: Backup) -> None:
+    """It goes to standard error, because standard output belongs to the command."""
+    from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
+    from etcdtui.model.sources.unknown import describe_unknown
+
+    message = f"etcdtui: Using {backup.stamp}, the newest backup of {view.name} that was found."
+    if unlisted := describe_unknown(find_unlisted_locations(view).values(), brief=True):
+        message += f" Not read: {unlisted}."
+    print_wrapped(sanitize(message, 2000), sys.stderr)
 
 
 def resolve_last_to_search(
@@ -106,80 +112,3 @@ def resolve_last_to_search(
         return resolved, lambda: list_backup_directories(options)
     own_directory = SharedDirectory(snapshot.parent.parent, lambda directory: directory == snapshot.parent)
     return stamp[0], lambda: [own_directory]
-
-
-def find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, str, str]:
-    """Return the local backup directories and the selected cluster's name and OpenShift ID. Both are empty
-    if there is none.
-    """
-    from etcdtui.cli.backup.shared_directories import list_shared_directories
-
-    directories = list_backup_directories(options)
-    try:
-        config = load_cluster_config(options)
-    except ConfigError:
-        return directories, "", ""
-    own_directories = [directory for directory in directories if isinstance(directory, Path)]
-    inventory = load_saved_inventory(config)
-    return (
-        (*own_directories, *list_shared_directories(config, inventory)),
-        config.name,
-        inventory.openshift_id,
-    )
-
-
-class _LocalSnapshot(NamedTuple):
-    manifest: Manifest
-    path: Path
-    directory: Path | SharedDirectory
-
-
-def find_last_reliable_backup(directories: SearchDirectories, cluster: str, openshift_id: str = "") -> Path:
-    """Return the newest snapshot that is verified and was not taken with --force.
-
-    If ``cluster`` is empty, a backup of any cluster will do.
-    """
-    backups = [
-        _LocalSnapshot(manifest, snapshot, directory)
-        for directory in directories
-        for manifest, snapshot in _list_reliable_backups(directory)
-    ]
-    backups.sort(key=lambda backup: (backup.manifest.taken_at, backup.path.name), reverse=True)
-    for manifest, snapshot, directory in backups:
-        if isinstance(directory, Path):
-            if openshift_id and manifest.openshift_id not in ("", openshift_id):
-                continue  # another cluster may have the same name
-            is_own_external = manifest.is_external and openshift_id in ("", manifest.openshift_id)
-            if cluster in ("", manifest.cluster) or is_own_external:
-                return snapshot
-        elif directory.accept(snapshot.parent):
-            return snapshot
-    searched = [str(directory) for directory in directories if isinstance(directory, Path)]
-    of_cluster = f" of {cluster}" if cluster else ""
-    in_directories = f", in {join_with_and(searched)}" if searched else ""
-    raise ConfigError(
-        f"There is no verified backup{of_cluster} on this machine{in_directories}.",
-        "Specify a file, or select a cluster to search its hosts and stores too.",
-    )
-
-
-def _list_reliable_backups(directory: Path | SharedDirectory) -> Iterator[tuple[Manifest, Path]]:
-    """Yield the manifest and snapshot path of each verified backup that was not taken with --force."""
-    from etcdtui.model.backups.copy_readings import make_files_key
-    from etcdtui.model.backups.host_files import DIRTY_MARKER
-    from etcdtui.monitoring.state_directory.verification_records import find_record
-    from etcdtui.procedures.backup.verification import (
-        find_manifest_beside,
-        find_resources_beside,
-        list_local_files,
-    )
-
-    parent = directory if isinstance(directory, Path) else directory.path
-    for snapshot in parent.glob("[!.]*/snapshot_*.db"):  # a search skips hidden directories too
-        with suppress(EtcdTuiError):
-            files = list_local_files(snapshot, find_resources_beside(snapshot))
-            record, manifest = find_record(files), find_manifest_beside(snapshot)
-            if record is not None and make_files_key(record.files) == make_files_key(files):
-                manifest = None if record.damage else manifest or record.manifest
-            if manifest is not None and manifest.is_good and DIRTY_MARKER not in snapshot.name:
-                yield manifest, snapshot

@@ -7,7 +7,7 @@ import json
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import Advice
 from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
-from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, find_search_scope, resolve_last_to_path
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, name_cluster_of, resolve_last_to_path
 from etcdtui.cli.backup.verify_text import OUTCOME_SYMBOLS, format_check
+from etcdtui.cli.cluster import list_backup_directories
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.cli.terminal_output import ColouredText, print_line, print_wrapped
 from etcdtui.errors import Cancelled, ConfigError, DamagedBackup, EtcdTuiError
@@ -65,6 +66,7 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
 
     failure_metrics = prometheus_metrics.format_failed_rehearsal_metrics(vars(options).get("cluster", ""))
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
+        names = name_cluster_of(options.what, options)
         try:
             fetch_if_missing(options.what, options)
             source = resolve_last_to_path(options.what, options)
@@ -72,9 +74,14 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
             result = make_rejected_result(Path(damage.source), DamagedDatabase(damage.message, damage.hint))
             if not options.json:
                 _print_result(result)
-            return _report_results([result], metrics, as_json=options.json)
+            return _report_results([result], metrics, names, as_json=options.json)
         return rehearse_backups(
-            source, lambda: find_search_scope(options)[0], options.etcd_dir, metrics, as_json=options.json
+            source,
+            lambda: list_backup_directories(options),
+            options.etcd_dir,
+            metrics,
+            as_json=options.json,
+            names=names,
         )
 
 
@@ -85,6 +92,7 @@ def rehearse_backups(
     metrics: prometheus_metrics.MetricsFile,
     *,
     as_json: bool,
+    names: Mapping[str, str] | None = None,
 ) -> int:
     """Rehearse the backups that ``source`` names and return the exit code.
 
@@ -123,17 +131,21 @@ def rehearse_backups(
         raise ConfigError(
             f"{sanitize(source)} contains no snapshot.", "Specify a .db file or a backup directory."
         )
-    return _report_results(results, metrics, as_json=as_json)
+    return _report_results(results, metrics, names or {}, as_json=as_json)
 
 
 def _report_results(
-    results: list[RehearsalResult], metrics: prometheus_metrics.MetricsFile, *, as_json: bool
+    results: list[RehearsalResult],
+    metrics: prometheus_metrics.MetricsFile,
+    names: Mapping[str, str],
+    *,
+    as_json: bool,
 ) -> int:
     """Write the JSON and the metrics, and return the exit code."""
     from etcdtui.cli.backup import prometheus_metrics
 
     if as_json:
-        print(json.dumps({"rehearsals": [_result_to_json(rehearsed) for rehearsed in results]}, indent=2))
+        print(json.dumps({**names, "rehearsals": list(map(_result_to_json, results))}, indent=2))
     metrics.write(prometheus_metrics.format_rehearsal_metrics(results))
     exit_codes = [_EXIT_CODES[rehearsed.outcome.value] for rehearsed in results]
     return EXIT_NOT_RESTORED if EXIT_NOT_RESTORED in exit_codes else max(exit_codes)

@@ -33,7 +33,8 @@ def list_shared_directories(config: ClusterConfig, inventory: Inventory) -> list
         foreign = identify_origin(manifest, cluster).is_foreign
         if foreign is not None:
             return not foreign
-        if backup.parent == config.backups.directory or (manifest and manifest.cluster == config.name):
+        own_directories = (config.backups.directory, config.backups.entry_directory)
+        if backup.parent in own_directories or (manifest and manifest.cluster == config.name):
             return True
         if backup.parent != released_directory:
             return False

@@ -6,7 +6,7 @@ import argparse
 import json
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from etcdtui.advice_text import Advice
 from etcdtui.cli.backup import verify_text
 from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
-from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_search
+from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, name_cluster_of, resolve_last_to_search
 from etcdtui.cli.backup.verify_text import FileVerification
 from etcdtui.cli.cluster import load_cluster_config, load_saved_inventory
 from etcdtui.cli.options import Commands, SharedOptions
@@ -67,6 +67,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_verify_command(options: argparse.Namespace) -> int:
+    names = name_cluster_of(options.what, options)
     try:
         fetch_if_missing(options.what, options)
         search = resolve_last_to_search(options.what, options)
@@ -74,12 +75,13 @@ def _run_verify_command(options: argparse.Namespace) -> int:
         result = FileVerification(Path(damage.source), False, str(damage))
         if not options.json:
             _print_result(result)
-        return _report_results([result], as_json=options.json, contents=options.contents)
+        return _report_results([result], names, as_json=options.json, contents=options.contents)
     return verify_backups(
         *search,
         as_json=options.json,
         etcd_hash=options.hash,
         contents=options.contents,
+        names=names,
         get_cluster_identity=lambda: _load_cluster_identity(options),
     )
 
@@ -102,6 +104,7 @@ def verify_backups(
     as_json: bool,
     etcd_hash: bool = False,
     contents: bool = False,
+    names: Mapping[str, str] | None = None,
     get_cluster_identity: Callable[[], tuple[str, ClusterVersion]] | None = None,
 ) -> int:
     """Verify the backups that ``source`` names. Return 0 if they are good, 1 if not, and 2 if unknown.
@@ -134,20 +137,22 @@ def verify_backups(
                 _print_result(result)
     if not results:
         raise make_not_found_error(source)
-    return _report_results(results, as_json=as_json, contents=contents)
+    return _report_results(results, names or {}, as_json=as_json, contents=contents)
 
 
 def _print_result(result: FileVerification) -> None:
     print("\n".join(wrap_for_terminal(line) for line in verify_text.format_result(result)), flush=True)
 
 
-def _report_results(results: Sequence[FileVerification], *, as_json: bool, contents: bool) -> int:
+def _report_results(
+    results: Sequence[FileVerification], names: Mapping[str, str], *, as_json: bool, contents: bool
+) -> int:
     """Print the overall result, and return the exit code."""
     outcomes = [result.good for result in results]
     summary = verify_text.summarize_results(results)
     if as_json:
         files = [verify_text.result_to_json(result, contents=contents) for result in results]
-        print(json.dumps({"good": all(outcomes), "verdict": summary, "files": files}, indent=2))
+        print(json.dumps({**names, "good": all(outcomes), "verdict": summary, "files": files}, indent=2))
     elif len(results) > 1:
         print(summary)
     if False in outcomes:

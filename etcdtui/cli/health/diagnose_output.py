@@ -10,7 +10,7 @@ from typing import Any
 
 from etcdtui.cli.health.next_steps import format_manual_repair, format_next_steps
 from etcdtui.cli.health.status_text import format_evidence, format_status, origin_to_json, unread_to_json
-from etcdtui.cli.name_fields import names_to_json
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
 from etcdtui.cli.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
@@ -99,7 +99,9 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
                 or assessment.health.source == "output"
             ):
                 lines += format_evidence(finding.evidence, indent=4)
-        if view.origin is not None:
+        if view.origin is None:
+            print_cluster_name(view, as_json)
+        else:
             lines[:0] = [_make_line(describe_origin(view), Tone.MUTED), *_format_reported_state(assessment)]
             lines += [_make_line(f"? {problem}", Tone.WARN) for problem in view.origin.problems]
             lines += [_make_line(f"? Left out: {part}", Tone.WARN) for part in view.origin.left_out]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 import re
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -12,6 +13,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR, Commands, SharedOptions, parse_local_path
 from etcdtui.cli.saved_files import has_terminal, lend_standard_input
 from etcdtui.errors import ConfigError, EtcdTuiError
@@ -113,7 +115,7 @@ def _run_logs_command(options: argparse.Namespace) -> int:
     request = options.since or LogRequest(span_seconds=DEFAULT_SPAN_SECONDS if has_default_span else None)
     log_filter = LogFilter(min_level=_LEVELS[options.level], folds=not (options.no_fold or options.json))
     open_logs = _open_saved_logs if options.paths else _open_cluster_logs
-    with open_logs(options) as (reader, node, list_marks):
+    with open_logs(options) as (reader, node, list_marks, names):
         request = replace(request, source=source, node=node, follow=options.follow)
         if options.interactive:
             from etcdtui.ui.logs.screen import LogScreen
@@ -127,9 +129,9 @@ def _run_logs_command(options: argparse.Namespace) -> int:
                 raise app.failure
             return EXIT_INTERNAL_ERROR if app.return_code else 0
         if options.summary:
-            return print_summary(reader, request, log_filter.min_level, as_json=options.json)
+            return print_summary(reader, request, log_filter.min_level, names, as_json=options.json)
         print_lines = print_new_lines if options.follow else print_logs
-        return print_lines(reader, request, log_filter, list_marks, as_json=options.json)
+        return print_lines(reader, request, log_filter, list_marks, names, as_json=options.json)
 
 
 def _check_options(options: argparse.Namespace) -> None:
@@ -144,8 +146,13 @@ def _check_options(options: argparse.Namespace) -> None:
 
 
 @contextmanager
-def _open_saved_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader, str, MarkLister]]:
-    """Yield the reader, the selected node, and a function that lists the marks, of which there are none."""
+def _open_saved_logs(
+    options: argparse.Namespace,
+) -> Iterator[tuple[LogReader, str, MarkLister, dict[str, str]]]:
+    """Yield the reader, the selected node, a function that lists the marks, and the cluster's names.
+
+    Saved logs have neither of the last two.
+    """
     from etcdtui.monitoring.saved.loading import load_saved_logs
 
     last_path = str(options.paths[-1])
@@ -159,11 +166,13 @@ def _open_saved_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader, s
         reader = load_saved_logs(options.paths)
     if options.node:
         reader.check_node(options.node)
-    yield reader, options.node or "", tuple
+    yield reader, options.node or "", tuple, {}
 
 
 @contextmanager
-def _open_cluster_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader, str, MarkLister]]:
+def _open_cluster_logs(
+    options: argparse.Namespace,
+) -> Iterator[tuple[LogReader, str, MarkLister, dict[str, str]]]:
     """Like ``_open_saved_logs``. It does not wait for etcd, whose logs matter most when it is down."""
     from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_usable_kubeconfig
     from etcdtui.config.user import get_state_directory
@@ -181,7 +190,13 @@ def _open_cluster_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader,
             ssh_hint = Advice("To read the logs over SSH, run:", ShellCommand("etcdtui logs --ssh core@NODE"))
             raise EtcdTuiError(view.api.problem.message, Advice(view.api.problem.hint, ssh_hint))
         node = _find_host_name(view, options.node) if options.node else ""
-        yield cluster.make_log_reader(), node, lambda: list_procedure_marks(operations.list_runs())
+        print_cluster_name(view, options.json or options.interactive, sys.stderr)
+        yield (
+            cluster.make_log_reader(),
+            node,
+            lambda: list_procedure_marks(operations.list_runs()),
+            names_to_json(view),
+        )
     finally:
         cluster.close()
 

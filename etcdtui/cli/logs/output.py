@@ -51,12 +51,18 @@ def _collect(reader: LogReader, request: LogRequest) -> Iterator[LogCollector]:
 
 
 def print_logs(
-    reader: LogReader, request: LogRequest, log_filter: LogFilter, list_marks: MarkLister, *, as_json: bool
+    reader: LogReader,
+    request: LogRequest,
+    log_filter: LogFilter,
+    list_marks: MarkLister,
+    names: Mapping[str, str],
+    *,
+    as_json: bool,
 ) -> int:
     """Print the existing lines, and return the exit code."""
     with _collect(reader, request) as collector:
         snapshot = SnapshotBuilder(collector).build(log_filter, _read_marks(list_marks, collector))
-    _print_rows(snapshot.rows.rows, collector, as_json=as_json)
+    _print_rows(snapshot.rows.rows, collector, names, as_json=as_json)
     _print_notices(snapshot.notices, as_json=as_json)
     exit_code = _choose_exit_code(snapshot)
     if not snapshot.rows.rows and exit_code == EXIT_OK and not as_json:
@@ -66,7 +72,13 @@ def print_logs(
 
 
 def print_new_lines(
-    reader: LogReader, request: LogRequest, log_filter: LogFilter, list_marks: MarkLister, *, as_json: bool
+    reader: LogReader,
+    request: LogRequest,
+    log_filter: LogFilter,
+    list_marks: MarkLister,
+    names: Mapping[str, str],
+    *,
+    as_json: bool,
 ) -> int:
     """Print the existing lines and then each new one, until the user interrupts it. Nothing is folded."""
     known_notices: Sequence[LogNotice] = ()
@@ -86,7 +98,9 @@ def print_new_lines(
                 entries += [mark for mark in marks if (mark.at, mark.text) not in known_marks]
                 known_marks.update((mark.at, mark.text) for mark in marks)
             selected = sorted(log_filter.select(entries, {}), key=lambda entry: entry.at)
-            _print_rows((LogRow(entry.at, [entry], entry) for entry in selected), collector, as_json=as_json)
+            _print_rows(
+                (LogRow(entry.at, [entry], entry) for entry in selected), collector, names, as_json=as_json
+            )
             notices = collector.list_notices()
             _print_notices([notice for notice in notices if notice not in known_notices], as_json=as_json)
             known_notices = notices
@@ -95,12 +109,14 @@ def print_new_lines(
             collector.ended.wait(PRINT_INTERVAL)
 
 
-def print_summary(reader: LogReader, request: LogRequest, min_level: LogLevel, *, as_json: bool) -> int:
+def print_summary(
+    reader: LogReader, request: LogRequest, min_level: LogLevel, names: Mapping[str, str], *, as_json: bool
+) -> int:
     """Print the episodes, warnings and routine work, and return the exit code."""
     with _collect(reader, request) as collector:
         snapshot = SnapshotBuilder(collector).build(LogFilter(), with_digest=True)
     if as_json:
-        print(json.dumps(summary_to_json(snapshot, request.source, min_level), indent=2))
+        print(json.dumps({**names, **summary_to_json(snapshot, request.source, min_level)}, indent=2))
     else:
         for line in format_summary(snapshot, min_level):
             print(wrap_for_terminal(line))
@@ -124,11 +140,13 @@ def _choose_exit_code(snapshot: LogSnapshot) -> int:
     return EXIT_PARTIAL if has_read_log else EXIT_FAILED
 
 
-def _print_rows(rows: Iterable[LogRow], collector: LogCollector, *, as_json: bool) -> None:
+def _print_rows(
+    rows: Iterable[LogRow], collector: LogCollector, names: Mapping[str, str], *, as_json: bool
+) -> None:
     host_width = max(map(len, (*collector.hosts, _OWN_LABEL)))
     for row in rows:
         if as_json:
-            print(json.dumps(entry_to_json(row.shown)))
+            print(json.dumps({**entry_to_json(row.shown), **names}))
             continue
         # Each line of a stack trace matters, and here there is no key to unfold it.
         is_stack = row.shown.kind.is_block and row.shown.kind.level > LogLevel.INFO

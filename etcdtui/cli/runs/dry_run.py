@@ -6,6 +6,7 @@ import argparse
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.terminal_output import ColouredText, Tone, apply_colours, wrap_for_terminal
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.step_text import commands_to_json
@@ -61,6 +62,7 @@ def refusal_details_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str,
     from etcdtui.procedures.reports.findings_json import step_to_json
 
     return {
+        **names_to_json(view),
         "hint": refusal.hint,
         **commands_to_json(refusal.message, refusal.hint),
         "code": refusal.code,

@@ -17,7 +17,7 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
@@ -66,6 +66,7 @@ class Console:
     verbose: bool = False
     # Returns the next step after a run, given its ID and the options for resuming it.
     advise: Callable[[str, Sequence[str]], NextStep | None] = lambda run_id, options: None
+    names: Mapping[str, str] = field(default_factory=dict)  # the fields that name the cluster in each event
     next_step: NextStep | None = None
     engine: RunningEngine | None = None
     finished: Finished | None = None
@@ -245,7 +246,9 @@ class Console:
         if list_commands(event.message):
             fields |= commands_to_json(event.message)
         kind = {Finished: "finished", Notice: "notice"}.get(type(event), "step")
-        print_line(json.dumps({"event": kind, "procedure": self.procedure.id, **fields}), self.out)
+        print_line(
+            json.dumps({"event": kind, "procedure": self.procedure.id, **self.names, **fields}), self.out
+        )
 
 
 def item_groups_to_json(groups: Sequence[ItemGroup]) -> list[dict[str, object]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
@@ -24,12 +25,12 @@ _JSON_SUMMARY_KEYS = {
 }
 
 
-def print_plan(procedure: Procedure, *, as_json: bool) -> None:
+def print_plan(procedure: Procedure, *, as_json: bool, names: Mapping[str, str] | None = None) -> None:
     """Print the plan to standard output, as text or as a single JSON ``plan`` event."""
     from etcdtui.procedures.typed_command import format_typed_command, is_abridged
 
     if as_json:
-        print(json.dumps(make_plan_event(procedure)))
+        print(json.dumps({**make_plan_event(procedure), **(names or {})}))
         return
     print(apply_colours(ColouredText((sanitize(procedure.title), Tone.STRONG))))
     if procedure.warning:

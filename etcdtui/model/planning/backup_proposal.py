@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
+from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import (
     find_unavailable_locations,
     is_from_other_cluster,
@@ -41,15 +41,12 @@ def describe_missing_proposal(view: ClusterView) -> str:
     )
 
 
-def find_last_backup(view: ClusterView) -> Backup | None:
-    """Return the newest verified, unforced backup on this machine, or else the proposed one."""
-    verified_here = (
-        backup
-        for backup in list_own_backups(view)
-        for copy in backup.copies
-        if copy.location == LOCAL_MACHINE and copy.is_verified and not (copy.encrypted or backup.dirty)
-    )
-    return next(verified_here, None) or find_proposed_backup(view)
+def iter_backups_to_search(view: ClusterView) -> Iterator[Backup]:
+    """Yield the proposed backup, then the one that would be proposed without it, and so on."""
+    remaining = _list_regular_backups(view)
+    while best := find_best_backup(view, remaining):
+        yield best
+        remaining = [backup for backup in remaining if backup.stamp != best.stamp]
 
 
 def find_best_backup(view: ClusterView, backups: Iterable[Backup]) -> Backup | None:

@@ -87,10 +87,11 @@ class LocalBackupsWatcher(LocationWatcher):
         *,
         on_host: bool = False,
         former_directories: Sequence[Path] = (),
+        entry_directory: Path | None = None,
     ) -> None:
         super().__init__(replace(LOCAL_MACHINE, on_host=on_host), state)
         self._directory = directory
-        self._former_directories = former_directories
+        self._former_directories, self._entry_directory = former_directories, entry_directory
         self._cache: dict[Path, _DirectoryScan] = {}
 
     def poll(self) -> None:
@@ -116,7 +117,7 @@ class LocalBackupsWatcher(LocationWatcher):
             copy
             for directory in sorted(listings, key=lambda path: path.name, reverse=True)
             for copy in listings[directory].copies
-            if directory.parent == self._directory
+            if directory.parent in (self._directory, self._entry_directory)
             or identify_origin(copy.manifest, cluster).is_foreign is False
         ]
         self.state.record_copy_readings(tuple(_select_records(view, listings)))
@@ -363,7 +364,11 @@ class BackupWatchers:
         self._manifest_watcher = HostManifestsWatcher(state, get_runner, get_layout)
         self._former_directories = locations.former_directories
         self._local_watcher = LocalBackupsWatcher(
-            locations.directory, state, on_host=on_host, former_directories=self._former_directories
+            locations.directory,
+            state,
+            on_host=on_host,
+            former_directories=self._former_directories,
+            entry_directory=locations.entry_directory,
         )
         self.fast_watchers: tuple[Watcher, ...] = (self._local_watcher, self._manifest_watcher)
         self.store_watchers: tuple[Watcher, ...] = tuple(

@@ -1,4 +1,4 @@
-"""Plans the recovery of a namespace, or of single objects, from a local backup."""
+"""Plans the recovery of a namespace, or of single objects, from a backup."""
 
 from __future__ import annotations
 
@@ -7,11 +7,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import ClassVar
 
-from etcdtui.advice_text import Advice, punctuate
+from etcdtui.advice_text import Advice
 from etcdtui.errors import CheckRefused, EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import (
     format_cli_command,
-    format_download_hint,
     format_key,
 )
 from etcdtui.guidance.hints import ReadKey, explain_hint
@@ -21,16 +20,12 @@ from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.cluster.storage.backup_inventory import (
     get_cluster_identity,
     is_from_other_cluster,
-    list_own_backups,
 )
-from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.planning.backup_proposal import (
-    describe_missing_proposal,
     find_best_backup,
-    find_proposed_backup,
+    iter_backups_to_search,
 )
-from etcdtui.model.sources.unknown import describe_unknown, list_unknown
 from etcdtui.openshift.objects.encrypted_values import count_encrypted_values, describe_missing_keys
 from etcdtui.procedures.backup.downloads.fetch_plan import find_backup_by_stamp, make_fetch_refusal
 from etcdtui.procedures.backup.verification import verify_backup
@@ -38,6 +33,11 @@ from etcdtui.procedures.engine.item_groups import NoItemToChange
 from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.recover import result_text, text
+from etcdtui.procedures.recover.backup_choice import (
+    describe_backup,
+    find_local_backup,
+    require_proposed_backup,
+)
 from etcdtui.procedures.recover.create import create_object
 from etcdtui.procedures.recover.decision import Disposition, RecoverDecision, RecoveryItem, RecoverySource
 from etcdtui.procedures.recover.dispositions import decide_dispositions
@@ -67,7 +67,7 @@ MAX_DRY_RUN_OBJECTS = 200  # keeps planning down to a few seconds
 class RecoverRequest:
     """A request to recover the objects with these ``keys``, or else the objects in ``namespace``.
 
-    ``backup`` is the backup's stamp. Without one, the newest local backup that has the objects is used.
+    ``backup`` is the backup's stamp. Without one, the newest backup that has the objects is used.
     ``object_filter`` narrows the namespace to ``KIND[/NAME]``. ``name_typed`` means that the user has already
     typed the target's name. With ``allow_new_volumes``, workloads start even without their old volumes.
     """
@@ -102,43 +102,33 @@ class RecoverRequest:
 
     def _search_backups(self, view: ClusterView) -> tuple[RecoverySource, RecoveryScope]:
         """Return the first backup that has the selected objects, and those objects. Raises NotAllowed."""
-        stamps = [self.backup] if self.backup else _list_usable_local_stamps(view)
-        newest = None if self.backup else find_proposed_backup(view)
-        if newest and newest.find_copy(LOCAL_MACHINE) is None:
-            stamps.append(newest.stamp)  # it is fetched if no local backup has the objects
-        if not stamps:
-            if gap := list_unknown(find_unlisted_locations(view).get(LOCAL_MACHINE)):
-                message = f"Could not list the backups on {describe_unknown(gap)}."
+        choice = ObjectChoice(self.namespace, self.keys, self.object_filter)
+        if self.backup:
+            source = find_recovery_source(view, self.backup)
+            return source, read_scope(source, choice)
+        require_proposed_backup(view)
+        wanted, searched = sanitize(self.namespace) or "these objects", list[str]()
+        for backup in iter_backups_to_search(view):
+            # An older local backup must not stand in for it, and a typo must not download every backup.
+            if searched and find_local_backup(view, backup.stamp) is None:
                 raise NotAllowed(
-                    message, "Check the backup directory, then try again.", code=Refusal.STALE_DATA
+                    f"No backup from {searched[-1]} on has {wanted}. "
+                    f"The one before, {describe_backup(backup)}, has to be fetched first.",
+                    Advice("Check the name, or search it too:", f":recover {wanted} {backup.stamp}"),
+                    code=Refusal.DATA_MISSING,
                 )
-            raise NotAllowed(
-                describe_missing_proposal(view),
-                Advice("To list all backups, run:", format_cli_command("backups")),
-                code=Refusal.NO_BACKUP,
-            )
-        for stamp in stamps:
-            source = find_recovery_source(view, stamp)
+            source = find_recovery_source(view, backup.stamp)
             try:
-                return source, read_scope(source, ObjectChoice(self.namespace, self.keys, self.object_filter))
+                return source, read_scope(source, choice)
             except NotAllowed as refusal:
-                if refusal.code is not Refusal.DATA_MISSING or len(stamps) == 1:
+                if refusal.code is not Refusal.DATA_MISSING:
                     raise
+            searched.append(backup.stamp)
         raise NotAllowed(
-            f"None of the {len(stamps)} local backups has {sanitize(self.namespace) or 'these objects'}.",
-            Advice("Check the name, or download an older one:", punctuate(format_download_hint())),
+            f"No backup from {searched[-1]} on has {wanted}.",
+            Advice("Check the name, or choose another backup:", format_key(ReadKey.BACKUPS)),
             code=Refusal.DATA_MISSING,
         )
-
-
-def _list_usable_local_stamps(view: ClusterView) -> list[str]:
-    """List the stamps of this cluster's backups that have a usable copy on this machine."""
-    stamps = []
-    for backup in list_own_backups(view):
-        copy = backup.find_copy(LOCAL_MACHINE)
-        if copy and copy.is_usable:
-            stamps.append(backup.stamp)
-    return stamps
 
 
 def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:

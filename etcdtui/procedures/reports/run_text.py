@@ -248,6 +248,7 @@ def describe_run_state(run: RunRecord) -> str:
 
 def _format_entry_as_json(run: RunRecord, entry: JournalEntry) -> str:
     line = {"run": entry.run, "at": entry.at, "kind": entry.kind, "step": entry.step, **entry.facts}
+    line.setdefault("cluster", run.cluster)
     if entry.kind == "header" and run.schema == SCHEMA_VERSION:
         line["parameters"] = add_former_fields(run.kind, run.parameters)
     return json.dumps(line)

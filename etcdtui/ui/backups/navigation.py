@@ -8,10 +8,8 @@ from typing import TYPE_CHECKING
 from textual import on
 
 from etcdtui.errors import NotAllowed
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import choose_download_source, list_own_backups
-from etcdtui.model.planning.backup_proposal import describe_missing_proposal, find_proposed_backup
 from etcdtui.ui import requests
 from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.base import BaseApp
@@ -104,18 +102,21 @@ class BackupActions(BaseApp):
 
     def action_recover(self, arguments: str = "") -> None:
         """Plan the recovery of a namespace; without one, list what was removed since the last backup."""
-        from etcdtui.procedures.backup.local_backups import list_own_local_backups
+        from etcdtui.procedures.recover.backup_choice import find_local_backup, require_proposed_backup
 
         if arguments:
             self.controller.plan(partial(requests.parse_recover_request, arguments))
-        elif backups := list_own_local_backups(self.cluster.view()):
-            newest_backup = backups[0]
-            self._compare_with_cluster(newest_backup, OLDER_BACKUPS_NOTE, only_removed=True)
-        elif proposed := find_proposed_backup(self.cluster.view()):
-            self.controller.fetch_backup(proposed.stamp, then=self.action_recover)
+            return
+        view = self.cluster.view()
+        try:
+            stamp = require_proposed_backup(view).stamp
+        except NotAllowed as refusal:
+            self.show_error(refusal)
+            return
+        if backup := find_local_backup(view, stamp):
+            self._compare_with_cluster(backup, OLDER_BACKUPS_NOTE, only_removed=True)
         else:
-            message = describe_missing_proposal(self.cluster.view())
-            self.show_error(NotAllowed(message, "Type :backups to list all backups.", code=Refusal.NO_BACKUP))
+            self.controller.fetch_backup(stamp, then=self.action_recover)
 
     def _compare_backups(self, before: Backup, after: Backup) -> None:
         from etcdtui.procedures.backup.local_backups import compare_backups

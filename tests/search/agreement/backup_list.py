@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shutil
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from types import SimpleNamespace
 from unittest.mock import patch
 
@@ -15,13 +15,15 @@ from etcdtui.model.backups.verification import CheckOutcome
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.backup import rehearsal
 from etcdtui.procedures.doctor import checkup
+from etcdtui.procedures.recover import plan as recover_plan
 from etcdtui.ui.backups.navigation import BackupActions
 from etcdtui.ui.dashboard.backups import BackupsPane
-from etcdtui.ui.requests import make_restore_request
+from etcdtui.ui.requests import make_restore_request, parse_recover_request
 from etcdtui.ui.restore.text import format_restorability_cell
 from tests.search.agreement.cold_start import open_copy, open_dashboard, run_command
 from tests.search.agreement.true_backups import STAMP_PATTERN, list_true_backups
-from tests.sim.cluster import NODE_2
+from tests.search.agreement.user_files import NEIGHBOUR
+from tests.sim.cluster import NODE_1, NODE_2
 
 _NOT_OURS = re.compile(r"other cluster|another cluster|incomplete|✗ (?!unavailable)")
 _ADVISES_NEW_BACKUP = re.compile(r"[Tt]ake (a|a new|another) backup|etcdtui backup(?!s)")
@@ -52,8 +54,6 @@ class Inquiry:
         self.stamps = [backup.stamp for backup in self.own]
         self.newest = next(iter(self.stamps), None)
         self.verified = next((backup.stamp for backup in self.own if backup.is_verified), None)
-        verified_here = [b.stamp for b in self.own if b.is_verified and b.location == "here"]
-        self.has_verified_here, self.last = bool(verified_here), next(iter(verified_here), self.newest)
         self.metrics_path = directory / "metrics.prom"
 
     def _must_see(self, backup):
@@ -70,9 +70,13 @@ class Inquiry:
             shutil.rmtree(self._directory)
             shutil.copytree(self._saved_files, self._directory)
 
-    def run(self, command):
+    @property
+    def has_api(self):
+        return self._cluster.has_operator
+
+    def run(self, command, **options):
         with self._open_copy() as cluster:
-            return run_command(cluster, self._directory, command)
+            return run_command(cluster, self._directory, command, **options)
 
     def read_metrics(self):
         with self._open_copy() as cluster:
@@ -150,18 +154,14 @@ def _ask_for_last(inquiry):
     ):
         with patch.object(rehearsal, "rehearse_restore", rehearse):
             output = inquiry.run(command)
-        is_only_named = not (inquiry.has_verified_here or command.startswith("recover"))
-        is_refused = inquiry.last is None or is_only_named
-        yield f"{command} refuses", isinstance(output.error, ConfigError), is_refused
+        yield f"{command} refuses", isinstance(output.error, ConfigError), inquiry.newest is None
         yield f"{command} advises a new backup", bool(_ADVISES_NEW_BACKUP.search(output.text)), False
-        if inquiry.last and is_only_named:
-            yield f"{command} names", set(STAMP_PATTERN.findall(output.text)), {inquiry.last}
-        elif inquiry.last and not command.startswith("extract"):  # it does not name its backup
-            yield f"{command} uses", set(STAMP_PATTERN.findall(output.stdout)), {inquiry.last}
+        if inquiry.newest:
+            yield f"{command} uses", set(STAMP_PATTERN.findall(output.text)), {inquiry.newest}
 
 
 def _ask_restore(inquiry):
-    for option, expected in (("", inquiry.newest), ("--backup last", inquiry.last)):
+    for option, expected in (("", inquiry.newest), ("--backup last", inquiry.newest)):
         command = f"restore --dry-run --json {option}".strip()
         output = inquiry.run(command)
         if output.error:
@@ -188,15 +188,15 @@ def _ask_replacement(inquiry):
 
 
 def _ask_pane(inquiry):
-    with inquiry.open_dashboard() as (view, monitor, _):
+    with inquiry.open_dashboard() as (view, monitor, operations):
         pane = BackupsPane()
         with patch.multiple(pane, reformat=lambda: None, set_rows=lambda rows: None, measure_uncut_width=int):
             pane.show_view(view, assess_cluster(view).health)
         stamps = [row.stamp for row in pane._backups if not _NOT_OURS.search(pane._format_status_label(row))]
         yield "the pane", stamps, inquiry.stamps
         yield "the pane's newest", pane._newest_backup and pane._newest_backup.stamp, inquiry.newest
-        plain_here = (b.stamp for b in inquiry.own if b.location == "here" and not b.is_packed)
-        yield ":recover", _press_recover(monitor), next(plain_here, inquiry.newest)
+        yield ":recover", _press_recover(monitor), inquiry.newest
+        yield ":recover shop", _find_first_searched_backup(operations, view), inquiry.newest
 
 
 def _press_recover(monitor):
@@ -211,6 +211,29 @@ def _press_recover(monitor):
     )
     BackupActions.action_recover(app)
     return chosen[0]
+
+
+def _find_first_searched_backup(operations, view):
+    """Return the backup that a recovery opens or fetches first."""
+    with patch.object(recover_plan, "find_recovery_source", wraps=recover_plan.find_recovery_source) as spy:
+        with suppress(EtcdTuiError):
+            operations.plan(parse_recover_request("shop"), view)
+        return spy.call_args_list[0].args[1] if spy.called else None
+
+
+def _ask_from_elsewhere(inquiry):
+    """clusters.toml lists another cluster first, and each flag opens this one."""
+    for command in ("backups", f"maintenance {NODE_2}", "extract last"):
+        error = inquiry.run(command, has_neighbour=True).error
+        is_refused = isinstance(error, ConfigError) and NEIGHBOUR in str(error) and "prod" in str(error)
+        yield f"{command} asks which cluster", is_refused, True
+    for command in (f"maintenance {NODE_2}", "defrag --dry-run"):
+        output = inquiry.run(f"{command} --json --cluster prod", has_neighbour=True)
+        yield f"{command} names", bool(output.error) or '"cluster": "prod"' in output.stdout, True
+    for flag in ("--cluster prod", f"--ssh core@{NODE_1}", *["--context prod"] * inquiry.has_api):
+        listing = inquiry.run(f"backups --json {flag}", has_neighbour=True).json
+        yield f"backups {flag} names", listing["cluster"], "prod"
+        yield f"backups {flag}", _select_own_stamps(listing["backups"]), inquiry.stamps
 
 
 def _ask_restore_pages(inquiry):
@@ -249,4 +272,5 @@ ASKERS = (
     _ask_replacement,
     _ask_pane,
     _ask_restore_pages,
+    _ask_from_elsewhere,
 )

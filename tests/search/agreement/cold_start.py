@@ -1,7 +1,7 @@
 """Runs a real command on a simulated cluster as a shell would: as a new process that knows nothing yet.
 
-Only the configuration and the monitor are replaced. The parser, the command's function, its waits and its
-output are the real ones.
+Only the monitor is replaced. The parser, the selection of a cluster from clusters.toml, its stores, the
+command's function, its waits and its output are the real ones.
 """
 
 from __future__ import annotations
@@ -11,16 +11,14 @@ import json
 import shlex
 import sys
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
-from dataclasses import dataclass, replace
-from functools import cache, partial
-from importlib import import_module
+from dataclasses import dataclass
+from functools import cache
 from types import SimpleNamespace
 from unittest.mock import patch
 
 from etcdtui.cli import cluster as cluster_selection
 from etcdtui.cli import main
 from etcdtui.cli.runs import headless
-from etcdtui.config.clusters import ClusterConfig, Config
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.current_hints import use_hint_style
 from etcdtui.monitoring import logged_delays
@@ -29,12 +27,11 @@ from etcdtui.monitoring.first_view import wait_before_deciding
 from etcdtui.monitoring.readiness import are_locations_listed
 from etcdtui.procedures import service
 from etcdtui.procedures.service import Operations
-from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
-from etcdtui.stores.directory import DirectoryStore
+from etcdtui.stores.factory import open_backup_locations
+from tests.search.agreement.user_files import make_environment
 from tests.sim.program import INTERVALS
 from tests.sim.withholding_monitor import WithholdingMonitor
 
-STORE_NAME = "nas"  # it is configured if its directory exists
 DASHBOARD_SECONDS = 30.0  # that an open dashboard is given for each of its sources
 
 _init_console = headless.Console.__init__
@@ -70,17 +67,18 @@ class ColdMonitor(WithholdingMonitor):
         """``start_process`` ends its threads."""
 
 
-def run_command(cluster, directory, command):
+def run_command(cluster, directory, command, *, has_neighbour=False):
     """Run a line such as ``status --json``, and return its ``Output``.
 
     ``directory`` is this machine's state directory. The command runs on ``cluster`` itself, and takes
-    simulated time. Use ``open_copy`` to ask several commands at the same moment.
+    simulated time. Use ``open_copy`` to ask several commands at the same moment. With ``has_neighbour``,
+    clusters.toml lists another cluster first.
     """
     options = _get_parser().parse_args(shlex.split(command))
     stdout = io.TextIOWrapper(io.BytesIO(), "utf-8", write_through=True)  # extract writes bytes
     stderr, exit_code, error = io.StringIO(), None, None
     with (
-        start_process(cluster, directory),
+        start_process(cluster, directory, has_neighbour=has_neighbour),
         use_hint_style(main.list_cluster_options(options)),
         redirect_stdout(stdout),
         redirect_stderr(stderr),
@@ -96,7 +94,7 @@ def run_command(cluster, directory, command):
 def open_dashboard(cluster, directory):
     """Yield the view, the monitor and the operations of a new dashboard, once its sources have answered."""
     with start_process(cluster, directory) as make_monitor:
-        monitor = make_monitor()
+        monitor = make_monitor(cluster_selection.load_cluster_config(_get_parser().parse_args([])))
         wait_before_deciding(monitor)
         monitor.wait(are_locations_listed, DASHBOARD_SECONDS)
         yield diagnose_members(monitor, DASHBOARD_SECONDS), monitor, Operations(monitor, directory, INTERVALS)
@@ -113,15 +111,17 @@ def open_copy(cluster):
 
 
 @contextmanager
-def start_process(cluster, directory):
+def start_process(cluster, directory, *, has_neighbour=False):
     """Lead the commands to the simulated cluster, and yield the function that makes their monitor."""
-    config = ClusterConfig("prod", kubeconfig="kubeconfig" if cluster.has_operator else None)
-    config = replace(config, backups=replace(config.backups, directory=directory / "backups"))
+    environment = make_environment(cluster, directory, has_neighbour=has_neighbour)
     runtimes = []
 
-    def make_monitor(selected=config):
+    def make_monitor(config):
         runtimes.append(cluster.scheduler.start_process())
-        return ColdMonitor(cluster, runtimes[-1], selected, _make_locations(directory))
+        locations = open_backup_locations(
+            config.name, config.backups, config.stores, config.former_directories
+        )
+        return ColdMonitor(cluster, runtimes[-1], config, locations)
 
     def init_console(console, *arguments, **options):
         """Only a wait in simulated time lets the run's thread work."""
@@ -131,9 +131,6 @@ def start_process(cluster, directory):
         for module in _list_users_of_make_cluster():
             patches.enter_context(patch.object(module, "make_cluster", make_monitor))
         stand_ins = (
-            (cluster_selection, "_load_config", lambda options: Config((config,))),
-            (import_module("etcdtui.cli.health.status"), "require_usable_kubeconfig", lambda config: None),
-            (import_module("etcdtui.cli.maintenance"), "require_usable_kubeconfig", lambda config: None),
             (logged_delays, "has_any_member_logged_delays", lambda *_: False),
             (service, "Operations", lambda monitor, _: Operations(monitor, directory, INTERVALS)),
             (headless, "threading", SimpleNamespace(Event=cluster.process.make_flag)),
@@ -141,20 +138,14 @@ def start_process(cluster, directory):
         )
         for module, name, stand_in in stand_ins:
             patches.enter_context(patch.object(module, name, stand_in))
-        patches.enter_context(patch.dict("os.environ", XDG_STATE_HOME=str(directory), COLUMNS="1000"))
+        patches.enter_context(
+            patch.dict("os.environ", environment, XDG_STATE_HOME=str(directory), COLUMNS="1000")
+        )
         try:
             yield make_monitor
         finally:
             for runtime in runtimes:
                 runtime.kill()
-
-
-def _make_locations(directory):
-    path = directory / STORE_NAME
-    stores = (
-        (ConfiguredStore(STORE_NAME, partial(DirectoryStore, STORE_NAME, path)),) if path.exists() else ()
-    )
-    return BackupLocations("prod", directory / "backups", stores=stores)
 
 
 @cache

@@ -13,7 +13,7 @@ import shutil
 from dataclasses import replace
 from itertools import product
 
-from tests.search.agreement.cold_start import STORE_NAME
+from tests.search.agreement.user_files import STORE_NAME
 from tests.sim.cluster import NODE_2
 from tests.sim.cron_backups import take_cron_backup
 from tests.sim.files import LAYOUT, File

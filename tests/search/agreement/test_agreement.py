@@ -1,9 +1,16 @@
 """A fixed sample of the cases, and wrong answers that the comparison must notice."""
 
+from dataclasses import replace
+
 import pytest
 
+from etcdtui.config import selection
+from etcdtui.config.clusters import Config
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.findings import backup_copies
+from etcdtui.procedures.backup.local_backups import list_own_local_backups
+from etcdtui.procedures.recover import backup_choice
+from etcdtui.procedures.recover import plan as recover_plan
 from tests.search.advice.states import sample_states
 from tests.search.agreement.command_line import main
 from tests.search.agreement.sweep import HEALTHY_STATE, QUESTIONS, list_cases, run_case
@@ -14,6 +21,7 @@ CI_CASES = (
     f"backups:{HEALTHY_STATE}@foreign-store",
     f"backups:{HEALTHY_STATE}@cron-host+foreignpacked-here",
     f"backups:{HEALTHY_STATE}@own-store+own-host",
+    f"backups:{HEALTHY_STATE}@cron-here+cron-store",
     "backups:all/wiped@own-here+packed-store",
 )
 
@@ -43,6 +51,35 @@ def test_packed_backup_that_counts_as_none_exits_with_1_and_names_the_commands(m
     assert main(["--replay", f"backups:{HEALTHY_STATE}@packed-host"]) == 1
     output = capsys.readouterr().out
     assert all(subject in output for subject in ("status finds none", "recover last", "the restore proposes"))
+
+
+def prefer_local_backups(monkeypatch):
+    monkeypatch.setattr(
+        backup_choice, "find_proposed_backup", lambda view: next(iter(list_own_local_backups(view)), None)
+    )
+    monkeypatch.setattr(recover_plan, "iter_backups_to_search", list_own_local_backups)
+
+
+def take_first_cluster(monkeypatch):
+    get_cluster = Config.get_cluster
+    monkeypatch.setattr(
+        Config, "get_cluster", lambda self, name: get_cluster(self, name or self.clusters[0].name)
+    )
+
+
+def drop_stores_with_flags(monkeypatch):
+    adopt = selection._adopt_entry_name
+    monkeypatch.setattr(selection, "_adopt_entry_name", lambda *args: replace(adopt(*args), stores=()))
+
+
+@pytest.mark.tier("ci")
+def test_answers_that_depend_on_where_the_user_stands_are_noticed(trials, monkeypatch):
+    for break_product in (prefer_local_backups, take_first_cluster, drop_stores_with_flags):
+        break_product(monkeypatch)
+    _, disagreements = run_case(trials, f"backups:{HEALTHY_STATE}@own-here+cron-store")
+    subjects = {line.partition(": ")[0] for line in disagreements}
+    assert {":recover", ":recover shop", "extract last uses"} <= subjects
+    assert {"backups asks which cluster", "backups --ssh core@masternode1"} <= subjects
 
 
 @pytest.mark.tier("all")

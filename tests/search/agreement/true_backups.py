@@ -8,7 +8,7 @@ import re
 from collections import defaultdict
 from dataclasses import dataclass
 
-from tests.search.agreement.cold_start import STORE_NAME
+from tests.search.agreement.user_files import STORE_NAME
 from tests.sim.cluster import OPENSHIFT_ID
 from tests.sim.files import LAYOUT, File
 

@@ -139,6 +139,7 @@ def test_location_that_could_not_be_listed_is_not_reported_as_empty(install_clus
     install_cluster(LocationView(LOCAL_MACHINE, Reading()), hosts=())
     assert backups.list_backups(CONFIG_WITH_RETENTION, as_json=False, metrics_path=None) == 3
     assert capsys.readouterr().out.splitlines() == [
+        "Cluster: prod",
         "No backup of prod was found in the locations that could be listed.",
         "local could not be listed: it has not responded yet.",
     ]

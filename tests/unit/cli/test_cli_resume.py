@@ -57,14 +57,14 @@ def run_resume(
 
 def test_resume_reports_that_nothing_was_interrupted(monkeypatch, capsys):
     assert run_resume(monkeypatch, FakeOperations()) == 0
-    assert capsys.readouterr().out == "Nothing on prod was interrupted.\n"
+    assert capsys.readouterr().out == "Cluster: prod\nNothing on prod was interrupted.\n"
     assert run_resume(monkeypatch, FakeOperations(), as_json=True) == 0
-    assert json.loads(capsys.readouterr().out) == {"event": "interrupted", "runs": []}
+    assert json.loads(capsys.readouterr().out) == {"event": "interrupted", "runs": [], "cluster": "prod"}
 
 
 def test_resume_lists_the_interrupted_procedures_when_there_are_several(monkeypatch, capsys):
     assert run_resume(monkeypatch, FakeOperations(FIRST, SECOND)) == 3
-    header, *rows = capsys.readouterr().out.splitlines()
+    _, header, *rows = capsys.readouterr().out.splitlines()
     assert header.split() == ["ID", "STATE"]
     assert rows[0] == f"backup-1  {FIRST.message} It has ended well." and rows[1].startswith("prune-2")
     assert "etcdtui resume ID" in rows[-1]
@@ -74,7 +74,9 @@ def test_resume_lists_the_interrupted_procedures_when_there_are_several(monkeypa
 
 def test_resume_refuses_a_procedure_that_has_finished(monkeypatch, capsys):
     assert run_resume(monkeypatch, FakeOperations(FIRST), "backup-0") == 2
-    assert capsys.readouterr().out == "refused   backup-0 is done: it lies everywhere. Start it again.\n"
+    assert capsys.readouterr().out.endswith(
+        "refused   backup-0 is done: it lies everywhere. Start it again.\n"
+    )
 
 
 @pytest.mark.parametrize("passes_prechecks", [True, False])

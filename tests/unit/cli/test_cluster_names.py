@@ -10,8 +10,11 @@ import pytest
 from etcdtui.cli.backup.backups import _override_retention
 from etcdtui.cli.cluster import load_cluster_config, make_cluster
 from etcdtui.cli.contexts import Contexts
+from etcdtui.cli.dashboard import _select_initial_cluster
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.config.user import get_backups_directory, get_state_directory
+from etcdtui.errors import ConfigError
+from etcdtui.guidance.current_hints import format_cli_command, use_hint_style
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.monitoring.state_directory.saved_inventory import (
     Inventory,
@@ -204,7 +207,7 @@ stores = [{{ name = "nas", kind = "directory", path = "{home}/nas", keep = {{ mo
 
 
 @pytest.mark.parametrize("keep", [None, RetentionRule(count=2)])
-def test_cluster_selected_by_flags_does_not_inherit_configured_retention_or_stores(home, keep):
+def test_cluster_selected_by_flags_has_the_configured_stores_and_prunes_only_its_own_directory(home, keep):
     write_clusters_toml(home, CONFIG_WITH_RETENTION.format(home=home))
     routes = {
         "prod.invalid": select_cluster(kubeconfig=str(home / "prod")),
@@ -212,13 +215,56 @@ def test_cluster_selected_by_flags_does_not_inherit_configured_retention_or_stor
     }
     for directory, selected in routes.items():
         config = _override_retention(selected, keep)
-        assert (config.name, config.stores, config.backups.keep_on_hosts) == ("live", (), RetentionRule())
+        assert (config.name, config.backups.keep_on_hosts) == ("live", RetentionRule(count=5))
+        assert [(store.name, store.keep) for store in config.stores] == [("nas", RetentionRule())]
         assert (config.backups.directory, config.backups.keep) == (
             get_backups_directory(directory),
             keep or RetentionRule(),
         )
         assert home / "kept" in config.former_directories
-    assert get_backups_directory("prod.invalid") in select_cluster(cluster="live").former_directories
+        assert config.backups.directory in select_cluster(cluster="live").former_directories
+    assert [store.name for store in switch_to("prod").stores] == ["nas"]
+
+
+TWO_CLUSTERS = """
+[clusters.stage]
+kubeconfig = ""
+context = "test"
+[clusters.live]
+kubeconfig = ""
+context = "prod"
+stores = [{ name = "nas", kind = "directory", path = "/nas" }]
+"""
+
+
+def test_command_must_choose_between_clusters_and_the_dashboard_follows_the_context(home):
+    write_clusters_toml(home, TWO_CLUSTERS)
+    with pytest.raises(ConfigError, match="live and stage"):
+        select_cluster()
+    assert _select_initial_cluster(argparse.Namespace()).name == "live"
+    for unclear in (TWO_CLUSTERS.replace('context = "prod"', ""), TWO_CLUSTERS.replace('"test"', '"prod"')):
+        write_clusters_toml(home, unclear)
+        assert _select_initial_cluster(argparse.Namespace()) is None
+
+
+def test_commands_in_the_dashboard_select_the_cluster_that_is_open(home):
+    write_clusters_toml(home, TWO_CLUSTERS)
+    contexts = Contexts(argparse.Namespace(), None)
+    for name, command in (("stage", "--cluster stage"), ("prod", "--context prod")):
+        contexts.prepare(name)
+        contexts.switch_to(name)
+        with use_hint_style(None, contexts.current_options):
+            assert format_cli_command("resume") == f"etcdtui {command} resume"
+
+
+def test_ssh_host_gets_the_stores_of_the_entry_that_has_discovered_it_or_is_named(home):
+    write_clusters_toml(home, TWO_CLUSTERS)
+    save_hosts(select_cluster(cluster="live"))
+    for config in (select_cluster(ssh="192.0.2.1"), select_cluster(ssh="master-0", cluster="live")):
+        assert (config.name, len(config.stores), len(config.hosts)) == ("live", 1, 1)
+    assert not select_cluster(ssh="master-0").stores  # any cluster may have one
+    with pytest.raises(ConfigError):
+        select_cluster(ssh="192.0.2.1", cluster="stage")
 
 
 def test_context_and_kubeconfig_flags_keep_separate_backup_directories(home):

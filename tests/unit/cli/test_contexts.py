@@ -54,7 +54,7 @@ def list_names(contexts: Contexts) -> list[str]:
 
 def test_configured_clusters_are_listed_before_kubeconfig_contexts_and_all_names_are_unique(home):
     configure(home, '[clusters.prod]\nhosts = ["a.invalid"]\n[clusters.two]\nhosts = ["b.invalid"]\n')
-    contexts = make_contexts()
+    contexts = make_contexts(cluster="prod")
     assert list_names(contexts) == ["prod*", "two", "one", "context/two"]
     assert switch_context(contexts, "context/two").context == "two"
     assert list_names(contexts) == ["prod", "two", "one", "context/two*"]
@@ -70,7 +70,7 @@ def test_ssh_and_context_flags_apply_only_to_the_cluster_opened_at_startup():
 
 def test_read_only_flag_applies_to_every_cluster(home):
     configure(home, '[clusters.a]\nhosts = ["a.invalid"]\n[clusters.b]\nhosts = ["b.invalid"]\n')
-    contexts = make_contexts(read_only=True)
+    contexts = make_contexts(cluster="a", read_only=True)
     assert all(switch_context(contexts, name).read_only for name in ("b", "one", "a"))
 
 

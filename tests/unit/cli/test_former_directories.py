@@ -58,7 +58,8 @@ def test_backup_in_a_shared_directory_is_found_only_if_it_has_the_selected_clust
     assert len(find_stamp(OURS, cluster="live")) == 1
     with pytest.raises(ConfigError):
         find_stamp(THEIRS, cluster="live")
-    assert len(find_stamp(THEIRS)) == 1
+    with pytest.raises(ConfigError):
+        find_stamp(THEIRS)
 
 
 def test_old_backup_directory_is_read_with_a_warning_while_the_clusters_members_are_unknown(capsys):
@@ -67,9 +68,9 @@ def test_old_backup_directory_is_read_with_a_warning_while_the_clusters_members_
 
 
 @pytest.mark.parametrize("flags", [[], ["--context", "prod"]])
-def test_last_backup_of_a_renamed_cluster_is_rehearsed(flags, rehearsed):
+def test_backup_of_a_renamed_cluster_is_rehearsed(flags, rehearsed):
     save_members(load_cluster_config(argparse.Namespace()).name)
-    assert main.main(["rehearse", "last", *flags]) == 0
+    assert main.main(["rehearse", OURS, *flags]) == 0
     assert rehearsed == [f"snapshot_{OURS}.db"]
 
 
@@ -82,5 +83,5 @@ def test_backup_taken_with_flags_is_rehearsed_after_the_cluster_is_configured(tm
         RECORDED_VERSIONS[0],
         cluster="prod.invalid",
     )
-    assert main.main(["rehearse", "last", "--kubeconfig", str(tmp_path / "prod")]) == 0
+    assert main.main(["rehearse", "2026-11-01_020000", "--kubeconfig", str(tmp_path / "prod")]) == 0
     assert rehearsed == ["snapshot_2026-11-01_020000.db"]

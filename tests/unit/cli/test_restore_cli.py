@@ -71,7 +71,11 @@ def make_restorable_survey() -> Survey:
 def test_dry_run_prints_a_short_plan_and_the_steps_option_adds_the_commands(monkeypatch, tmp_path, capsys):
     assert run_dry_run(make_restorable_survey(), monkeypatch, tmp_path) == 0
     output = capsys.readouterr().out
-    assert output.startswith("NO. ") and "nothing has run" in output and len(output.split()) <= 300
+    assert (
+        output.startswith("Cluster: prod\nNO. ")
+        and "nothing has run" in output
+        and len(output.split()) <= 300
+    )
     assert output.count("you type: prod 20") == 1 and "cluster-restore.sh" not in output
     assert run_dry_run(make_restorable_survey(), monkeypatch, tmp_path, steps=True) == 0
     output = capsys.readouterr().out
@@ -98,7 +102,9 @@ def test_dry_run_exits_with_1_if_the_restore_is_risky_and_with_2_if_it_is_refuse
         == 2
     )
     output = capsys.readouterr().out
-    assert "refused   No usable backup of prod was found" in output and output.startswith("NO. ")
+    assert "refused   No usable backup of prod was found" in output and output.startswith(
+        "Cluster: prod\nNO. "
+    )
 
 
 def test_json_dry_run_has_the_advice_the_plan_and_any_refusal(monkeypatch, tmp_path, capsys):

@@ -52,7 +52,7 @@ def test_full_configuration_is_loaded_with_defaults_and_overrides(tmp_path, monk
     monkeypatch.setenv("HOME", "/home/me")
     loaded = load_text(tmp_path, FULL_CONFIG)
     prod, test = loaded.clusters
-    assert loaded.get_cluster(None) is prod and loaded.get_cluster("test") is test
+    assert loaded.get_cluster("prod") is prod and loaded.get_cluster("test") is test
     assert (prod.kubeconfig, prod.context, prod.colour, prod.read_only) == (
         "/home/me/kube",
         "admin",

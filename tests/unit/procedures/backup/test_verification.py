@@ -7,8 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdtui.cli import main
-from etcdtui.cli.backup.last_backup import find_last_reliable_backup
-from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.in_place import read_snapshot_contents
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.refusals import Refusal
@@ -84,15 +83,13 @@ VERIFIERS = (verify_by_command, verify_in_dashboard, rehearse_without_etcd)
 
 @pytest.mark.parametrize("verify", VERIFIERS)
 def test_verification_counts_for_other_commands_until_a_file_changes(snapshot, verify):
-    files, root = describe_directory(snapshot.parent), snapshot.parent.parent
+    files = describe_directory(snapshot.parent)
     assert not find_backup(snapshot).is_verified
     verify(snapshot)
-    assert find_backup(snapshot).is_verified and find_last_reliable_backup([root], "prod") == snapshot
+    assert find_backup(snapshot).is_verified
     assert describe_directory(snapshot.parent) == files
     os.utime(snapshot, (NOW, NOW))
     assert not find_backup(snapshot).is_verified
-    with pytest.raises(ConfigError):
-        find_last_reliable_backup([root], "prod")
 
 
 @pytest.mark.parametrize("verify", VERIFIERS)
