@@ -121,6 +121,7 @@ WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
         *_OPERATOR_ACTIVITY,
         *_list_machine_permissions("get create delete"),
         Permission("list", "controlplanemachinesets", "machine.openshift.io", machine_api.NAMESPACE),
+        Permission("patch", "secrets", namespace=etcd_pod.NAMESPACE),
         *_expand_verbs("get delete", "nodes"),
         *_expand_verbs("get patch", "machineconfigpools", "machineconfiguration.openshift.io"),
         *CSR_APPROVAL_PERMISSIONS,

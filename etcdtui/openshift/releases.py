@@ -18,7 +18,7 @@ RESTORE_SCRIPT_NAME = "cluster-restore.sh"
 DISABLE_SCRIPT_NAME, QUORUM_RESTORE_SCRIPT_NAME = "disable-etcd.sh", "quorum-restore.sh"
 
 OLDEST_SUPPORTED = (4, 5)  # earlier releases are not supported
-QUORUM_GUARD_SINCE = (4, 10)
+QUORUM_GUARD_SINCE = (4, 8)  # a backport; the early updates of 4.8 to 4.11 lack it
 CSR_V1_SINCE = (4, 6)
 OVN_CLEANUP_SINCE, OVN_PER_NODE_SINCE, OVN_CLEANUP_BEFORE = (4, 11), (4, 14), (4, 18)
 DELAYED_CERTIFICATES_SINCE = (4, 17)
@@ -71,6 +71,7 @@ class ReleaseFeatures:
     needs_secret_deletion: bool | None = None
     csr_path: str = ""  # API path of certificate signing requests
     rollout_delays_certificates: bool = False  # the operator issues none until its rollout has ended
+    guard_keeps_certificates: bool = False  # those of a deleted Node stay while the quorum guard holds
 
 
 def get_release_features(version: str) -> ReleaseFeatures:
@@ -84,6 +85,7 @@ def get_release_features(version: str) -> ReleaseFeatures:
         needs_secret_deletion=True,
         csr_path=csr_path,
         rollout_delays_certificates=release >= DELAYED_CERTIFICATES_SINCE,
+        guard_keeps_certificates=release == DELAYED_CERTIFICATES_SINCE,
     )
 
 

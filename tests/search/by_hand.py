@@ -12,7 +12,6 @@ from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import CSRS, ETCDS, MACHINES, NODES, qualify_operator_resource
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
 from etcdtui.lab.operators.provisioning import csrs
-from etcdtui.model.cluster.operators.open_items import NODE_DELETION_CAUTION
 from etcdtui.model.cluster.operators.pool_updates import format_pause_command
 from etcdtui.openshift.operators import build_redeployment_patch
 from tests.search import truth
@@ -190,14 +189,13 @@ def do_manual_task(world, run, step_key):
 def follow_registration_hint(world, run, message):
     """Register a new host in the way that an overdue step describes. Return whether there was one."""
     cluster = world.cluster
-    if not cluster.api.is_up or not re.search(r"restart (its|the host's) kubelet", message):
+    if not cluster.api.is_up or not re.search(r"(?s)restart its kubelet|needs a restart.*oc delete node", message):
         return False
     for host in truth.list_live_hosts(cluster):
         if host.etcd is None and host.kubelet_certificates and not cluster.nodes.is_registered(host):
             world.log(f"by hand: let {host.name} register, as the step advises")
             world.is_finished_by_hand = True
             if f"oc delete node {host.name}" in message:
-                run.accepts_outage |= NODE_DELETION_CAUTION in message
                 cluster.delete_object(NODES, host.name)
             host.start_kubelet()
             return True

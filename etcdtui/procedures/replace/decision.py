@@ -69,6 +69,8 @@ class PlatformDecision:
     overrides: Any = None
     secrets: Mapping[str, str] = field(default_factory=dict)
     kept_secrets: tuple[str, ...] = ()  # not deleted, because that would restart all members
+    may_keep_certificates: bool = False  # the operator may give the old ones to a successor of the same name
+    old_address: str = ""  # if it is known
     csrs: str = ""  # API path of certificate requests
     rebuild: MachineReplacement = MachineReplacement.NONE
     machine: str = ""  # the old Machine
@@ -202,6 +204,11 @@ class ReplaceDecision:
         return "" if self._overlaps_with_successor else self.target.name
 
     @property
+    def may_reuse_name(self) -> bool:
+        """Whether the user or the server chooses the new node's name, and not a new Machine."""
+        return self.platform.rebuild is MachineReplacement.BY_HAND or self.platform.bare_metal is not None
+
+    @property
     def other_node_names(self) -> set[str]:
         """The nodes that cannot be the successor."""
         members = (*self.members, self.target) if self._overlaps_with_successor else self.remaining_members
@@ -314,6 +321,7 @@ class Replacement:
     backup: BackupDecision | None = None
     accept: tuple[AcceptableRisk, ...] = ()
     no_backup_reason: str = ""  # if set, it asks to go on without one, instead of waiting for one
+    needs_forced_backup: bool = False  # a rollout rules out any other
     outage: Outage | None = None
     paused_pools: tuple[str, ...] = ()  # the machine config pools to pause meanwhile
     pause_mark: str = ""  # left on them, so that a later run can resume them; older runs leave none

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift import machine_api, machine_placement
@@ -108,10 +107,7 @@ def _retire_node_without_machine(
     if name != inventory.name:
         raise NotAllowed(
             reason,
-            Advice(
-                f"Power off {name}, then delete its Node and plan again:",
-                ShellCommand(f"oc delete node {name}", is_held=True),
-            ),
+            f"First use :replace {name} in the dashboard, which drains and deletes that node.",
             code=Refusal.NO_REPAIR,
         )
     node_uid = fetch_uid(api, f"{NODES_PATH}/{name}")

@@ -21,8 +21,6 @@ from etcdtui.openshift.releases import get_release_features
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, Replacement
 from etcdtui.text import join_with_and, sanitize
 
-_AFTER_REMOVAL = "once the old node is removed"
-
 
 @dataclass(frozen=True, slots=True)
 class Forecast:
@@ -87,6 +85,11 @@ def _name_updating_voters(view: ClusterView) -> str:
     return join_with_and([sanitize(node.name, 100) for node in list_updating_voters(view)])
 
 
+def _estimate_restarts(voter_count: int) -> Outage:
+    parts = "in two outages " if voter_count == 2 else ""
+    return Outage(voter_count * RESTART_OUTAGE_SECONDS, f"{parts}after the removal")
+
+
 def _estimate_reboot(names: str) -> Outage:
     return Outage(REBOOT_OUTAGE_SECONDS, f"when the update reboots {names}")
 
@@ -121,7 +124,7 @@ def forecast_deletion(
     cause = f"{reason} The operator will restart the last voters"
     if first.needs_successor and others and first.platform.rebuild is not MachineReplacement.MACHINE_SET:
         cause += ", unless a host with another name registers first"
-    return Forecast(Outage(seconds, _AFTER_REMOVAL), f"{cause}.")
+    return Forecast(_estimate_restarts(len(voters)), f"{cause}.")
 
 
 def should_keep_node(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> bool:
@@ -151,5 +154,5 @@ def has_unrecorded_outage(replacement: Replacement) -> bool:
 
 def get_planned_outage(replacement: Replacement) -> Outage | None:
     if has_unrecorded_outage(replacement):
-        return Outage(2 * RESTART_OUTAGE_SECONDS, _AFTER_REMOVAL)
+        return _estimate_restarts(2)
     return replacement.outage

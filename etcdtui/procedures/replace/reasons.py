@@ -83,6 +83,8 @@ def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:
     if replacement.no_backup_reason:
         return "not possible now; take one when a second member has joined"
     new_backup = BACKUP_OFFER_SUMMARY if replacement.backup else "not possible from here (press d on step 2)"
+    if replacement.needs_forced_backup:
+        new_backup = "you force one first, because a rollout is open"
     risks = [
         r for r in list_backup_risks(view, *list_discarded_hosts(replacement.members)) if r.requires_backup
     ]

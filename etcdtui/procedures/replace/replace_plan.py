@@ -61,7 +61,7 @@ from etcdtui.procedures.replace.outage import (
     get_planned_outage,
     should_keep_node,
 )
-from etcdtui.procedures.replace.promotion import make_promotion_watch
+from etcdtui.procedures.replace.quorum_watch import make_quorum_watch
 from etcdtui.procedures.replace.reasons import (
     build_summary,
     describe_possible_successor,
@@ -172,6 +172,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         backup_decision,
         (*risks, make_outage_risk(forecast.cause)) if forecast else risks,
         no_backup_reason,
+        backup_refusal is not None and backup_refusal.code is Refusal.ROLLOUT_RUNNING,
         forecast.outage if forecast else None,
         pool_steps.list_pools_to_pause(view, decisions),
         pause_mark=first.stamp,
@@ -500,7 +501,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         reasons,
         outage=get_planned_outage(decision),
         conditions=make_conditions(decision, steps),
-        watch=make_promotion_watch(decisions),
+        watch=make_quorum_watch(decision),
         release_pauses=partial(pool_steps.release_pools, decision),
         retired_hosts=tuple(
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE

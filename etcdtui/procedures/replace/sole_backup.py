@@ -6,7 +6,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from etcdtui.model.backups.locations import Location, LocationKind
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup, list_own_backups
+from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_outdating_event,
+    find_latest_verified_backup,
+    list_own_backups,
+)
 from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.needed_copies import find_needed_copies
@@ -43,7 +47,8 @@ def list_backup_risks(view: ClusterView, *hosts: str) -> list[BackupRisk]:
             return [BackupRisk(f"{subject} is only on {names}")]
         others = join_with_and([sanitize(location.label) for location in newest.unread_locations])
         return [BackupRisk(f"{subject} is on {names}; not checked: {others}")]
-    if find_latest_current_backup(view, off_cluster=True):
+    newest_copy = find_latest_verified_backup(view, off_cluster=True, allow_forced=True)
+    if newest_copy and not describe_outdating_event(view, newest_copy):
         return []
     searched = [host.name for host in view.hosts if host.facts.value and host.facts.value.has_host_access]
     return [

@@ -27,6 +27,7 @@ from etcdtui.procedures.replace.report import make_report_step
 from etcdtui.procedures.replace.sole_backup import add_backup_risks
 from etcdtui.procedures.replace.steps import (
     backup_steps,
+    certificate_steps,
     guard_steps,
     join_steps,
     machine_steps,
@@ -293,6 +294,7 @@ def _make_host_steps(decision: ReplaceDecision) -> Iterator[Step]:
 
 
 def _make_member_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    yield from certificate_steps.make_certificate_steps(decision)
     if decision.platform.keeps_guard and not decision.together and not has_spare_vote([decision]):
         yield from guard_steps.make_fallback_steps(decision)
     if decision.platform.operator:

@@ -188,6 +188,9 @@ def _decide_with_operator(
         enables_guard=is_guard_off,
         overrides=quorum_guard.get_overrides(etcd),
         secrets=secrets,
+        may_keep_certificates=features.guard_keeps_certificates
+        or (features.rollout_delays_certificates and not parse_rollout(etcd).is_complete),
+        old_address=inventory.old.node.address if inventory.old.node else inventory.target.host_address,
         csrs=features.csr_path or V1_PATH,
         size=inventory.control_plane.size,
         lasting_size=min(inventory.control_plane.size, max(decide_size(view).intended, parse_replicas(etcd))),

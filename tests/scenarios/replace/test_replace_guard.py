@@ -12,7 +12,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_store import ETCDS, NODES, SECRETS
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.operators.open_items import list_open_items, warn_of_node_deletion
+from etcdtui.model.cluster.operators.open_items import list_open_items
 from etcdtui.model.cluster.operators.quorum_guard import (
     EXPECTED_REFUSAL_NOTE,
     GUARD_OFF_COMMAND,
@@ -28,6 +28,7 @@ from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.operators import build_redeployment_patch
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
+from etcdtui.procedures.engine.events import Notice
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
 from etcdtui.procedures.replace.outage import find_unread_fact
@@ -37,6 +38,7 @@ from tests.search.by_hand import approve_requests
 from tests.sim.api import CLUSTER_VERSIONS
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
+from tests.sim.operators import REAL_DELAYS
 from tests.support.clusters.api_facts import without_parts
 from tests.support.procedures.replacements import (
     CRASHING,
@@ -173,7 +175,7 @@ def test_old_node_holds_an_open_rollout_back_until_the_new_machine_has_joined(si
 def test_open_rollout_that_cannot_be_held_back_is_announced_and_needs_the_phrase(simulate):
     cluster, etcdtui = simulate(lose_host_in_rollout, machines="none")
     plan, outage = etcdtui.prepared, watch_quorum(cluster)
-    assert "for about 7 min once the old node is removed" in dict(plan.summary_with_outage)["Outage"]
+    assert "for about 7 min in two outages after the removal" in dict(plan.summary_with_outage)["Outage"]
     etcdtui.run(plan, make_user().answers("accept outage", UserChoice.STOP))
     assert list_phrases(etcdtui.user) == [OUTAGE_PHRASE] and not list_cluster_changes(cluster)
     etcdtui.run(etcdtui.plan(REQUEST), make_user().leave_at("old node", StepState.DONE))
@@ -315,10 +317,34 @@ def test_machine_of_a_lost_host_that_answers_again_is_not_deleted(simulate):
     assert "answers again" in finished.message and "prod-master-2" not in list_written(cluster, "delete")
 
 
-def test_deleting_a_node_by_hand_gets_a_caution_while_the_operator_is_not_read(simulate):
-    view = simulate(planned(OFF))[1].wait(10)
-    assert not warn_of_node_deletion(view)
-    assert "takes the API down" in warn_of_node_deletion(without_parts(view, ApiPart.ETCD_OPERATOR))
+@CI
+def test_run_names_the_announced_outage_only_while_it_lasts(simulate):
+    cluster, etcdtui = simulate(lose_host_in_rollout, machines="none", delays=REAL_DELAYS)
+    user = make_user().answers("host", *[None] * 9)
+
+    def build():
+        cluster.process.sleep(900)
+        cluster.build_host(3)
+
+    user.at("host", StepState.WAITING, lambda: cluster.process.start_thread("build", build))
+    finished = etcdtui.complete(etcdtui.prepared, user)
+    notices = [event.message for event in user.events if isinstance(event, Notice)]
+    assert "The plan has announced" in notices[0] and notices[-1] == ""
+    assert "announced" not in finished.message
+
+
+@CI
+def test_successor_with_the_old_name_gets_no_certificates_that_may_be_for_another_address(simulate):
+    cluster, etcdtui = simulate(lose_host_in_rollout, machines="none", release="4.19")
+    old_certificate = cluster.hosts[NODE_3].certificates["peer"]
+    cluster.remove_member(NODE_3)
+    cluster.delete_object(NODES, NODE_3)
+    cluster.build_host(3)
+    etcdtui.wait(10)
+    plan, joined = etcdtui.plan(ReplaceRequest(node=NODE_3)), []
+    user = make_user().at("scale", StepState.DONE, lambda: joined.append(cluster.hosts[NODE_3].certificates))
+    etcdtui.complete(plan, user)
+    assert "etcd-all-certs" in list_written(cluster, "patch") and joined[0]["peer"] is not old_certificate
 
 
 @CI

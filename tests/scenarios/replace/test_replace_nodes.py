@@ -39,7 +39,6 @@ from tests.support.procedures.step_checks import find_step_refusals
 from tests.support.records import record_plan
 from tests.support.tiers import parametrize_by_tier
 
-DELETION = "oc delete node masternode3"
 SECRET_NAMES = [f"etcd-{kind}-masternode3" for kind in ("peer", "serving", "serving-metrics")]
 
 
@@ -100,7 +99,7 @@ def test_plan_has_no_deletion_step_for_a_node_that_is_gone_and_warns_about_anoth
     cluster.delete_object(NODES, NODE_3)
     add_unready_node(etcdtui, "masternode9")
     plan = etcdtui.plan(REQUEST)
-    assert "old node" not in list_keys(plan) and plan.warning.endswith("oc delete node masternode9")
+    assert "old node" not in list_keys(plan) and ":replace masternode9" in plan.warning
 
 
 @parametrize_by_tier(
@@ -130,14 +129,14 @@ def test_object_is_not_deleted_if_it_changed_after_its_step_started(simulate, st
     assert change is not rejoin_member or "masternode3 is a member again" in user.messages[step]
 
 
-def test_old_node_that_is_ready_again_is_kept_and_the_wait_for_the_new_one_suggests_its_deletion(simulate):
+def test_old_node_that_is_ready_again_is_kept_and_the_wait_for_the_new_one_names_a_new_plan(simulate):
     cluster, etcdtui = simulate(planned(OFF), machines="none")
     plan = etcdtui.prepared
     result = plan.get_step("node").goal.check(etcdtui.monitor)
-    assert not result.allowed and DELETION in result.reason
+    assert not result.allowed and f":replace {NODE_3}" in result.reason and "oc delete" not in result.reason
     boot_old_host(cluster)
     result = plan.get_step("old node").already_done(etcdtui.monitor)
-    assert result.allowed and DELETION in result.facts[WARNING_FACT]
+    assert result.allowed and "plan again" in result.facts[WARNING_FACT]
 
 
 @pytest.mark.parametrize("machines", ["api", "none"])
@@ -221,7 +220,7 @@ def test_host_with_a_new_name_is_let_in_after_confirmation_but_the_old_node_must
     assert cluster.store.find(NODES, NODE_3) is None, "rollouts would wait for it"
     add_unready_node(etcdtui, NODE_3)
     result = etcdtui.prepared.get_step("node").goal.check(etcdtui.monitor)
-    assert not result.allowed and DELETION in result.reason
+    assert not result.allowed and f":replace {NODE_3}" in result.reason
 
 
 def test_approval_is_reported_although_its_response_was_lost(simulate):

@@ -419,7 +419,7 @@ def test_replacement_stabilises_even_if_the_lease_and_revisions_are_unreadable(s
     assert cluster.stays_stable()
 
 
-def test_wait_advises_deleting_a_failed_node_only_after_its_member_is_removed(simulate):
+def test_wait_leaves_the_deletion_of_a_failed_node_to_a_plan(simulate):
     cluster, etcdtui = simulate(release="newest", machines="none")
     cluster.set_quorum_guard(off=True)
     cluster.hosts[NODE_3].power_off()
@@ -428,9 +428,8 @@ def test_wait_advises_deleting_a_failed_node_only_after_its_member_is_removed(si
     result = poll(etcdtui, wait, limit=600)[-1]
     assert not result.allowed and "replace its member" in result.reason and "oc delete" not in result.reason
     cluster.remove_member(NODE_3)
-    assert poll(etcdtui, wait, limit=60)[-1].reason.endswith(
-        f"keep it off and delete it: oc delete node {NODE_3}"
-    )
+    reason = poll(etcdtui, wait, limit=60)[-1].reason
+    assert f":replace {NODE_3}" in reason and "oc delete" not in reason
 
 
 def test_stability_window_restarts_after_an_api_outage(simulate):

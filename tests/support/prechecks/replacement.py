@@ -10,7 +10,7 @@ from etcdtui.model.membership.members import Member
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_2, NODE_3
-from tests.sim.faults import inject, lose_node_in_update
+from tests.sim.faults import copy_manifest, inject, lose_node_in_update
 from tests.sim.files import DATA, MANIFESTS, Manifest
 from tests.sim.machines import build_machine
 from tests.support.prechecks.tables import (
@@ -140,6 +140,10 @@ def link_failed_machine(situation):
     situation.cluster.store.patch(MACHINES, "by-hand", {"status": {"nodeRef": {"name": NODE_2}}})
 
 
+def save_manifest_copy(situation):
+    copy_manifest(situation.cluster, NODE_3)
+
+
 def delete_images(situation):
     situation.hosts[NODE_3].has_images = False
 
@@ -169,7 +173,7 @@ CRASHING = WITH_OPERATOR | {
     "remove": (*REMOVAL["remove"], turn_guard_on),
     "right one": (*REMOVAL["right one"], delete_images),
     "redeploy": (fail_second_member,),
-    "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE, lose_api),
+    "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE, lose_api, save_manifest_copy),
     "aside": (
         *OTHER_MACHINE,
         restart_etcd,

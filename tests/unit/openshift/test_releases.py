@@ -102,7 +102,8 @@ def test_lab_scripts_are_valid_bash_without_leftover_template_directives(name):
     ("version", "has_quorum_guard", "path"),
     [
         ("4.5.0", False, csrs.V1BETA1_PATH),
-        ("4.9.59", False, csrs.V1_PATH),
+        ("4.7.60", False, csrs.V1_PATH),
+        ("4.8.57", True, csrs.V1_PATH),
         ("4.10.0", True, csrs.V1_PATH),
         ("4.12.0-rc.1", True, csrs.V1_PATH),
         ("4.23.1", True, csrs.V1_PATH),

@@ -44,12 +44,6 @@ from etcdtui.text import format_duration, join_with_and, sanitize
 NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
 ROLLOUT_OVERDUE_SECONDS = 3600.0  # one takes about ten minutes, and several may follow each other
 INSTALLER_OVERDUE_SECONDS = 1800.0  # by then, the operator has tried about ten times
-NODE_DELETION_CAUTION = (
-    "Deleting the Node lets the rollout restart the last voters, which takes the API down."
-)
-_UNREAD_ROLLOUT_CAUTION = (
-    "First check that no etcd rollout is open. If one is, deleting the Node takes the API down."
-)
 _FIX_ERROR_FIRST = "fix the error that the operator reports"
 
 
@@ -121,18 +115,20 @@ def is_rollout_due(view: ClusterView) -> bool | Unknown:
     return next(iter(list_unknown(*sources)), False)
 
 
-def format_node_deletion_command(name: str) -> str:
-    """Its Machine is left to a plan: on bare metal, deleting that erases the disks and frees the server."""
-    return f"oc delete node {shlex.quote(sanitize(name, 253))}"
+def advise_node_deletion(view: ClusterView, name: str) -> str:
+    """Return how to get rid of a Node.
 
-
-def warn_of_node_deletion(view: ClusterView) -> str:
-    """Return what has to precede the advice to delete a Node by hand, or "" if that is harmless."""
+    Without a spare vote only a plan may do that, because it checks what the Node is holding back.
+    """
+    node_name = sanitize(name, 253)
     if assess_cluster_health(view).quorum.fault_tolerance:
-        return ""
-    if isinstance(view.platform.etcd_operator, Unknown):
-        return _UNREAD_ROLLOUT_CAUTION
-    return NODE_DELETION_CAUTION if view.platform.seen_etcd_operator.nodes_behind else ""
+        return Advice(
+            "Delete its Node:", ShellCommand(f"oc delete node {shlex.quote(node_name)}", is_held=True)
+        )
+    return (
+        f"Do not delete its Node by hand, which can restart the last voters. Abandon any open run, and use "
+        f":replace {node_name} in the dashboard."
+    )
 
 
 def advise_binding_claim(claim: str, hints: HintStyle) -> str:
@@ -160,12 +156,7 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
         return cite_hint(
             f"Bring {node_name} back, or replace its member", replace_key, ": it still counts toward quorum."
         )
-    command = format_node_deletion_command(name)
-    return Advice(
-        warn_of_node_deletion(view),
-        f"If you are rebuilding {node_name}, keep it off and delete it:",
-        ShellCommand(command, is_held=True),
-    )
+    return Advice(f"If you are rebuilding {node_name}, keep it off.", advise_node_deletion(view, name))
 
 
 def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:

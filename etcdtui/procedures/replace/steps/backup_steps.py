@@ -18,8 +18,10 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.backup.forced_backup import format_force_command
 from etcdtui.procedures.backup.recent_backup import MAX_BACKUP_AGE_SECONDS, check_fresh_backup
 from etcdtui.procedures.engine.conditions import evaluate_check
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     Check,
@@ -44,6 +46,7 @@ BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
 REMINDER_INTERVAL = 300.0  # seconds between reminders of a step that waits for the user
 _BACKUP_STEP_KEYS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
 _REQUIRED_PROMPT = "Take a backup now? It is required, because the newest may be lost with the host."
+_FORCE_ADVICE = "During this rollout, only a forced one can be taken. If that fails too, skip this step."
 _SKIP_ADVICE = "None could be taken when this was planned. If that is still so, skip this step."
 
 
@@ -94,7 +97,9 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
         optional_steps = make_optional_backup_steps(
             procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup, replaced_hosts=hosts
         )
-    last_step = _make_fresh_backup_step(is_possible=decision is not None)
+    last_step = _make_fresh_backup_step(
+        is_possible=decision is not None, is_forced=replacement.needs_forced_backup
+    )
     return (
         *(
             replace(
@@ -186,21 +191,19 @@ def _skip_unless_backup_taken(step: Step) -> Step:
     return replace(step, skip_if=check_no_backup_taken, skippable=True)
 
 
-def _make_fresh_backup_step(*, is_possible: bool) -> Step:
+def _make_fresh_backup_step(*, is_possible: bool, is_forced: bool) -> Step:
     explanation = "The next steps cannot be undone. They require a verified backup from the last hour."
-    if not is_possible:
-        explanation += f" {_SKIP_ADVICE}"
+    command = format_force_command() if is_forced else format_cli_command("backup")
+    advice = "" if is_possible else _FORCE_ADVICE if is_forced else _SKIP_ADVICE
     return Step(
         key="backup",
         title="Take a fresh backup",
-        explanation=explanation,
+        explanation=f"{explanation} {advice}".strip(),
         phase=BACKUP_PHASE,
-        action=ManualTask((ManualCommand(format_cli_command("backup"), "this machine"),)),
+        action=ManualTask((ManualCommand(command, "this machine"),)),
         already_done=_check_any_fresh_backup,
         may_need_no_input=True,
-        goal=Goal(
-            _check_any_fresh_backup if is_possible else _check_backup_or_advise_skipping, REMINDER_INTERVAL
-        ),
+        goal=Goal(_check_backup_taken(advice), REMINDER_INTERVAL),
     )
 
 
@@ -224,9 +227,14 @@ def _check_any_fresh_backup(context: StepContext) -> CheckResult:
     return check_fresh_backup(context, allow_forced=True)
 
 
-def _check_backup_or_advise_skipping(context: StepContext) -> CheckResult:
+@deferred
+def _check_backup_taken(context: StepContext, advice: str) -> CheckResult:
     result = _check_any_fresh_backup(context)
-    return result if result.allowed else replace(result, reason=f"No fresh backup was found. {_SKIP_ADVICE}")
+    return (
+        result
+        if result.allowed or not advice
+        else replace(result, reason=f"No fresh backup was found. {advice}")
+    )
 
 
 def has_required_backup(context: StepContext) -> bool:

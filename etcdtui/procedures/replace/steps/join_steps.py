@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.operators.open_items import warn_of_node_deletion
+from etcdtui.model.cluster.operators.open_items import advise_node_deletion
 from etcdtui.model.cluster.operators.quorum_guard import (
     EXPECTED_REFUSAL_NOTE,
     advise_enabling_by_hand,
@@ -129,7 +129,7 @@ def _describe_guard(view: ClusterView) -> str:
     if is_guard_needed_now(view):
         return advise_enabling_by_hand(view).message
     if is_guard_blocking(view.platform.seen_etcd_operator, assess_cluster(view).health):
-        return Advice(EXPECTED_REFUSAL_NOTE, "Start no update of the nodes meanwhile.")
+        return EXPECTED_REFUSAL_NOTE
     return ""
 
 
@@ -172,7 +172,7 @@ def _check_new_node(decision: ReplaceDecision, context: StepContext) -> CheckRes
         reason = f" ({sanitize(unready.reason, 80)})" if unready.reason else ""
         advice = _advise_on_unready_node(decision, context, unready)
         return CheckResult(False, Advice(f"The node {unready.name} is not Ready yet{reason}.", advice))
-    if _may_reuse_name(decision) or decision.platform.existing_host:
+    if decision.may_reuse_name or decision.platform.existing_host:
         return CheckResult(
             False,
             "There is no new node yet. If the new host was already running when the old node was deleted, "
@@ -181,21 +181,16 @@ def _check_new_node(decision: ReplaceDecision, context: StepContext) -> CheckRes
     return CheckResult(False, "There is no new node yet.")
 
 
-def _may_reuse_name(decision: ReplaceDecision) -> bool:
-    return decision.platform.rebuild is MachineReplacement.BY_HAND or decision.platform.bare_metal is not None
-
-
 def _advise_on_unready_node(decision: ReplaceDecision, context: StepContext, node: NodeFacts) -> str:
     """A new Node with the old name is not Ready at first either, and must be kept."""
-    if not _may_reuse_name(decision) or node.name != decision.target.name:
+    if not decision.may_reuse_name or node.name != decision.target.name:
         return ""
     if not node.is_kubelet_silent and not _is_older_than_installation(decision, context, node):
         return ""
     return Advice(
-        warn_of_node_deletion(context.view()),
-        "A node object that is older than its rebuilt host never becomes Ready. In that case delete "
-        "it, then restart the host's kubelet:",
-        ShellCommand(f"oc delete node {node.name}", is_held=True),
+        "A node object that is older than its rebuilt host never becomes Ready. In that case, the host's "
+        "kubelet needs a restart once that object is gone.",
+        advise_node_deletion(context.view(), node.name),
     )
 
 

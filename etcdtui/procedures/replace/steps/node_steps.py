@@ -138,10 +138,7 @@ def _check_old_node_gone(context: StepContext, decision: ReplaceDecision) -> Che
 def _advise_on_ready_node(decision: ReplaceDecision) -> str:
     if decision.platform.node_uid is None or decision.platform.machine:
         return ""
-    return Advice(
-        "If you rebuild its host, power it off first and run:",
-        ShellCommand(f"oc delete node {decision.target.name}", is_held=True),
-    )
+    return "To rebuild its host after all, power it off, abandon this run and plan again."
 
 
 @deferred

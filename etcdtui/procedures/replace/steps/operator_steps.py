@@ -168,6 +168,8 @@ def make_delete_secrets_step(decision: ReplaceDecision) -> Step:
     description = f"the {format_count(len(old_secrets), 'secret')} of {decision.name}"
     is_renewed = decision.needs_successor and not decision.is_exchange
     result = "the operator issues new ones" if is_renewed else "the members then restart in turn"
+    if is_renewed and decision.platform.may_keep_certificates:
+        result += ", which can take one more rollout"
     return Step(
         key="secrets",
         title=f"Delete {description}",

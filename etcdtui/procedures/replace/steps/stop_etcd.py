@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import replace
 from functools import partial
 
@@ -14,6 +15,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.procedures.container_runtime import advise_on_runtime
 from etcdtui.procedures.engine.changes import StepChange, filter_recorded_changes
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -29,7 +31,7 @@ from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.shell import load_script
-from etcdtui.text import sanitize
+from etcdtui.text import join_with_and, sanitize
 
 STOP_TIMEOUT = 90.0  # seconds for the kubelet to end the containers
 
@@ -90,7 +92,7 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             changes=(
                 StepChange(
                     "the manifest of etcd",
-                    f"sudo mv {decision.moved_manifest_path} {decision.manifest_path}",
+                    f"sudo mv -n {decision.moved_manifest_path} {decision.manifest_path}",
                     host,
                     moved_to=decision.moved_manifest_path,
                 ),
@@ -109,6 +111,7 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
                 ),
                 action="Stop etcd",
             ),
+            prechecks=(_check_no_manifest_copy(decision),),
             already_done=_check_etcd_stopped(decision),
             goal=Goal(_check_etcd_stopped(decision), STOP_TIMEOUT),
             skippable=False,
@@ -224,6 +227,29 @@ def read_host_state(decision: ReplaceDecision, context: StepContext) -> frozense
     return None if keywords is None else frozenset(keywords)
 
 
+def _advise_retry() -> str:
+    """A command to do it by hand could be run later, when the host has a new member."""
+    return f"If trying again does not help, abandon this run ({format_key(WriteKey.ABANDON)}) and plan again."
+
+
+@precheck(Refusal.MEMBER_ALIVE)
+def _check_no_manifest_copy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """The plan was made without one. Between two crashes, no container would show that its pod still runs."""
+    host = context.view().find_host(decision.host)
+    facts = host.facts.value if host else None
+    copies = get_seen(facts.manifest_copies, ()) if facts else ()
+    paths = [sanitize(copy.path, 400) for copy in copies if copy.pod == "etcd"]
+    if not paths:
+        return CheckResult(True, f"No second manifest of etcd is seen on {decision.host}.")
+    return CheckResult(
+        False,
+        Advice(
+            f"The kubelet also starts etcd from {join_with_and(paths)}. Move that away, then try again:",
+            ShellCommand(shlex.join(("sudo", "mv", "--backup=numbered", *paths, "/root/")), decision.host),
+        ),
+    )
+
+
 @precheck(Refusal.MEMBER_ALIVE)
 def _check_etcd_stopped(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that the manifest has been moved away and that no container is running."""
@@ -233,12 +259,11 @@ def _check_etcd_stopped(context: StepContext, decision: ReplaceDecision) -> Chec
     if "manifest" in state:
         return CheckResult(
             False,
-            Advice(
-                f"{decision.manifest_path} is still on {decision.host}, so the kubelet will start etcd. "
-                "Move it away:",
-                ShellCommand(f"sudo mv {decision.manifest_path} {decision.moved_manifest_path}"),
-            ),
+            f"{decision.manifest_path} is still on {decision.host}, so the kubelet will start etcd. "
+            f"{_advise_retry()}",
         )
+    if not (copy := _check_no_manifest_copy(decision)(context)).allowed:
+        return copy
     if "no-runtime" in state:
         return refuse_as_unknown(
             Advice(
@@ -279,15 +304,9 @@ def _check_data_moved(context: StepContext, decision: ReplaceDecision) -> CheckR
                 False,
                 f"Both {decision.moved_data_path} and {decision.data_path} exist, "
                 f"so etcd was started again on {decision.host}. "
-                "Stop it, move the second directory elsewhere, then try again.",
+                f"Abandon this run ({format_key(WriteKey.ABANDON)}) and plan again.",
             )
-        return CheckResult(
-            False,
-            Advice(
-                f"{decision.data_path} is still on {decision.host}. Stop etcd there, then run:",
-                ShellCommand(f"sudo mv -T {decision.data_path} {decision.moved_data_path}", is_held=True),
-            ),
-        )
+        return CheckResult(False, f"{decision.data_path} is still on {decision.host}. {_advise_retry()}")
     if "data-kept" in state:
         return CheckResult(
             True,

@@ -1,4 +1,4 @@
-"""Promotes the new member if the etcd operator is late in doing so.
+"""Promotes the new member if the etcd operator is late in doing so, and names an announced outage.
 
 A learner's pod is Ready without a vote, so the rollout goes on to restart the voters about a minute later.
 The run may be at any step or question by then, which is why this is a watch.
@@ -6,38 +6,46 @@ The run may be at any step or question by then, which is why this is a watch.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 
 from etcdtui.etcd.commands import make_member_promote_command
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import StepContext, Watch, WatchReporter
 from etcdtui.procedures.replace.checks import check_same_cluster
-from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
+from etcdtui.procedures.replace.outage import get_planned_outage
 from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
 from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.text import sanitize
 
 POLL_INTERVAL = 10.0
 OPERATOR_SECONDS = 5.0  # it usually promotes a second after the learner answers
+_OUTAGE = "outage"
+_OUTAGE_NOTE = (
+    "Quorum is lost. The plan has announced this: a voter's restart takes about 4 min, and a reboot 10. "
+    "Change nothing, and diagnose the members only if it lasts longer."
+)
 
 
-def make_promotion_watch(decisions: Sequence[ReplaceDecision]) -> Watch | None:
-    first = decisions[0]
-    if not (first.platform.operator and first.needs_successor):
+def make_quorum_watch(replacement: Replacement) -> Watch | None:
+    first = replacement.members[0]
+    if not first.platform.operator:
         return None
-    return Watch(("learner",), lambda _: _LearnerWatch(first).poll, _describe, _list_changes, lambda _: ())
+    watch = _QuorumWatch(first, expects_outage=get_planned_outage(replacement) is not None)
+    return Watch(("quorum",), lambda _: replace(watch).poll, _describe, _list_changes, lambda _: ())
 
 
 def _find_ready_learner(decision: ReplaceDecision, view: ClusterView) -> Member | None:
     """Only beside an even number of voters is one more vote a pure gain, because quorum needs no more."""
     assessment = assess_cluster(view)
     quorum = assessment.health.quorum
-    if quorum.voters % 2 or not quorum.has_majority:
+    if quorum.voters % 2 or not quorum.has_majority or not decision.needs_successor:
         return None
     leaving_ids = {node.member_id for node in assessment.nodes if node.is_being_deleted}
     learners = (
@@ -47,13 +55,17 @@ def _find_ready_learner(decision: ReplaceDecision, view: ClusterView) -> Member 
 
 
 @dataclass(slots=True)
-class _LearnerWatch:
+class _QuorumWatch:
     decision: ReplaceDecision
+    expects_outage: bool
     learner: Member | None = None  # at the last poll
 
     def poll(self, context: StepContext, report: WatchReporter) -> float:
         if not context.get_step_history("state").is_settled:
             return POLL_INTERVAL
+        if self.expects_outage:
+            is_down = assess_cluster(context.view()).health.level is HealthLevel.NO_QUORUM
+            report.record(_OUTAGE, {"is_down": is_down})
         previous, self.learner = self.learner, _find_ready_learner(self.decision, context.view())
         if self.learner is None:
             return POLL_INTERVAL
@@ -70,12 +82,14 @@ class _LearnerWatch:
 
 
 def _list_changes(history: RunHistory) -> Iterator[StepChange]:
-    for facts in history.watched.values():
+    for facts in (facts for subject, facts in history.watched.items() if subject != _OUTAGE):
         name = sanitize(str(facts.get("name")))
         yield StepChange(f"{name} is a voting member", is_certain=bool(facts.get("is_promoted")))
 
 
 def _describe(history: RunHistory) -> str:
+    if history.watched.get(_OUTAGE, {}).get("is_down"):
+        return _OUTAGE_NOTE
     names = (
         sanitize(str(facts.get("name"))) for facts in history.watched.values() if facts.get("is_promoted")
     )
