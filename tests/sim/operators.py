@@ -32,6 +32,7 @@ class Certificate:
     not_after: float
     is_trusted: bool = True
     has_wrong_name: bool = False  # the reason why it is not trusted
+    hosts: tuple = ()  # the names and addresses that it was issued for
 
     def verify(self, now):
         """Return openssl's verify code."""
@@ -52,7 +53,7 @@ class Authority:
 
     def issue(self, name, hosts, *, days, organization):
         serial = b"%d" % len(self.certificates)
-        self.certificates[serial] = Certificate(self._scheduler.now() + days * DAY)
+        self.certificates[serial] = Certificate(self._scheduler.now() + days * DAY, hosts=tuple(hosts))
         return CertificatePair(serial, b"key")
 
 
@@ -118,6 +119,9 @@ class Operators:
         host.certificates = {
             kind: self.authority.certificates[pair.certificate] for kind, pair in pairs.items()
         }
+        for kind, certificate in host.certificates.items():
+            if host.node.address not in certificate.hosts:
+                host.certificates[kind] = Certificate(certificate.not_after, False, has_wrong_name=True)
 
     def write_initial_status(self):
         names = list(self._cluster.hosts)

@@ -334,17 +334,26 @@ def test_run_names_the_announced_outage_only_while_it_lasts(simulate):
 
 
 @CI
-def test_successor_with_the_old_name_gets_no_certificates_that_may_be_for_another_address(simulate):
-    cluster, etcdtui = simulate(lose_host_in_rollout, machines="none", release="4.19")
-    old_certificate = cluster.hosts[NODE_3].certificates["peer"]
+@pytest.mark.parametrize("address", ["192.168.50.99", ""])
+def test_old_certificates_are_dropped_only_for_the_old_name_at_another_address(
+    simulate, monkeypatch, address
+):
+    cluster, etcdtui = simulate(machines="none", release="4.19")
+    inject(cluster, OFF, NODE_3)
+    cluster.set_quorum_guard(off=True)
     cluster.remove_member(NODE_3)
-    cluster.delete_object(NODES, NODE_3)
-    cluster.build_host(3)
-    etcdtui.wait(10)
-    plan, joined = etcdtui.plan(ReplaceRequest(node=NODE_3)), []
-    user = make_user().at("scale", StepState.DONE, lambda: joined.append(cluster.hosts[NODE_3].certificates))
-    etcdtui.complete(plan, user)
-    assert "etcd-all-certs" in list_written(cluster, "patch") and joined[0]["peer"] is not old_certificate
+    cluster.advance_until(lambda: cluster.operators.rollout.target)
+    etcdtui.wait(120)
+
+    def build():
+        with monkeypatch.context() as patch:
+            if address:
+                patch.setattr(type(cluster.naming), "make_address", lambda naming, number: address)
+            cluster.build_host(3)
+
+    user = make_user().at("host", StepState.WAITING, build).answers("scale", UserChoice.WAIT, UserChoice.WAIT)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(node=NODE_3)), user)
+    assert ("etcd-all-certs" in list_written(cluster, "patch")) is bool(address)
 
 
 @CI
