@@ -17,7 +17,7 @@ from etcdtui.cli.cluster import (
 )
 from etcdtui.cli.name_fields import print_cluster_name
 from etcdtui.cli.options import EXIT_ERROR, Commands, SharedOptions, parse_local_path
-from etcdtui.cli.terminal_output import ColouredText, Tone, print_line, print_warning, wrap_for_terminal
+from etcdtui.cli.terminal_output import ColouredText, Tone, print_line, wrap_for_terminal
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -86,5 +86,3 @@ def _print_archive(archive: SavedArchive) -> None:
     print(f"Written to {path}")
     print(wrap_for_terminal(PRIVACY_NOTE))
     print(f"To open it, run:\n  etcdtui --from {shlex.quote(path)}")
-    if not archive.is_private:
-        print_warning("This file system has no file modes, so others may be able to read the archive.")

@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PartialFile, make_file_exists_error
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.gather.view_file import encode_view
@@ -24,16 +26,25 @@ def require_writable_target(target: Path) -> None:
     """Fail before anything is collected. Raises NotAllowed or LocalFileError."""
     if os.path.lexists(target):
         raise make_file_exists_error(target)
-    PartialFile(target).close()
+    _open_private_file(target).close()
 
 
-def write_archive(target: Path, top_directory: str, files: Mapping[str, Any], now: float) -> bool:
-    """Write the whole archive or nothing, and return whether only its owner can read it.
+def _open_private_file(target: Path) -> PartialFile:
+    file = PartialFile(target)
+    if not file.has_private_mode:
+        file.discard()
+        raise NotAllowed(
+            f"{target.parent} has no file modes, so others could read the archive.",
+            "Save it on a local disk, and review it before you share it.",
+            code=Refusal.UNSAFE_FILE,
+        )
+    return file
 
-    Raises NotAllowed or LocalFileError.
-    """
+
+def write_archive(target: Path, top_directory: str, files: Mapping[str, Any], now: float) -> None:
+    """Write the whole archive or nothing. Raises NotAllowed or LocalFileError."""
     packed = _pack(top_directory, files, now)
-    with PartialFile(target) as file:
+    with _open_private_file(target) as file:
         try:
             file.resume_at(0)
             file.write(packed)
@@ -42,7 +53,6 @@ def write_archive(target: Path, top_directory: str, files: Mapping[str, Any], no
         except BaseException:
             file.discard()
             raise
-    return file.has_private_mode
 
 
 def _pack(top_directory: str, files: Mapping[str, Any], now: float) -> bytes:

@@ -53,7 +53,6 @@ class SavedArchive:
     path: Path
     view: ClusterView
     missing: Sequence[str] = ()
-    is_private: bool = True  # false on a share without file modes
 
 
 def make_archive_name(cluster: str, now: float) -> str:
@@ -114,8 +113,8 @@ def gather_archive(
         "timestamp": f"{format_timestamp(view.now)}\n{format_timestamp(cluster.now())}\n",
         "README": format_readme(view, list(collected.files), collected.gaps),
     }
-    is_private = write_archive(target, make_archive_name(view.name, view.now), files, view.now)
-    return SavedArchive(target, view, describe_gaps(collected.gaps), is_private)
+    write_archive(target, make_archive_name(view.name, view.now), files, view.now)
+    return SavedArchive(target, view, describe_gaps(collected.gaps))
 
 
 def _collect_objects(cluster: Cluster, view: ClusterView) -> Collection:

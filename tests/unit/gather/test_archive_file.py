@@ -50,6 +50,13 @@ def test_unusable_target_is_refused_before_any_connection(tmp_path, monkeypatch,
     assert message in capsys.readouterr().err
 
 
+def test_share_without_file_modes_gets_no_archive(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "fchmod", lambda fd, _: os.chmod(fd, 0o644))
+    with pytest.raises(NotAllowed, match="others could read"):
+        write_archive(tmp_path / "a.tar.gz", "top", {"README": "text"}, 0.0)
+    assert list(tmp_path.iterdir()) == []
+
+
 def test_control_characters_in_a_log_are_made_visible(tmp_path):
     write_archive(tmp_path / "a.tar.gz", "top", {"a.log": "a\x1b[2J\n\tb\ud800\n"}, 0.0)
     assert read_archive(tmp_path / "a.tar.gz") == {"a.log": "a\\x1b[2J\n\tb\ufffd\n"}
