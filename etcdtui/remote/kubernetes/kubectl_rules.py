@@ -11,6 +11,7 @@ from typing import Any
 from etcdtui.config.text_files import read_bytes, read_text
 
 _PEM_PATTERN = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
+_LOOPBACK_URL_PATTERN = re.compile(r"http://(localhost|127(\.\d+){3}|\[::1\])(:\d+)?(/|$)")
 _TLS_KEYS = ("certificate-authority", "certificate-authority-data", "insecure-skip-tls-verify")
 _KEYS_OVERRIDING_EXEC = (
     "auth-provider",
@@ -35,6 +36,10 @@ def normalize_entries(cluster: dict[str, Any], user: dict[str, Any]) -> None:
         cluster["server"] = _normalize_server_url(str(cluster["server"]).strip(), cluster)
         if cluster["server"].startswith("https://"):
             _repair_authorities(cluster)
+        elif "proxy-url" in cluster or not _LOOPBACK_URL_PATTERN.match(cluster["server"]):
+            # The library would send the login across a network in plain text.
+            for key in (*_KEYS_OVERRIDING_EXEC, "password", "exec"):
+                user.pop(key, None)
 
 
 def _repair_authorities(cluster: dict[str, Any]) -> None:

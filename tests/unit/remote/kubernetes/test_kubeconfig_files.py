@@ -216,6 +216,21 @@ def test_kubeconfig_that_is_a_pipe_is_refused(tmp_path):
         ApiClient(str(tmp_path / "config")).load()
 
 
+@pytest.mark.parametrize(
+    "server", ["http://api.private.invalid", "api.private.invalid:80", "http://127.0.0.1"]
+)
+@pytest.mark.parametrize("user", [{"token": "x"}, {"username": "joe", "password": "x"}])
+def test_login_does_not_leave_this_machine_over_plain_http(tmp_path, server, user):
+    with serve(HeaderRecorder) as proxy:
+        cluster = {"server": server, "proxy-url": f"http://{proxy.address}"}
+        api = ApiClient(write_kubeconfig(tmp_path / "config", cluster, user))
+        api.load()
+        api.get("/version")
+        api.close()
+    (headers,) = proxy.requests
+    assert "authorization" not in {name.lower() for name, _ in headers}
+
+
 class RejectingProxyHandler(QuietHandler):
     def do_CONNECT(self):
         self.server.requests.append(self.headers.get("Proxy-Authorization"))
