@@ -1,4 +1,4 @@
-"""A login that only ``ssh`` can make gets a step, and the step lets etcdtui in. ssh and sshd are real."""
+"""A login that only ``ssh`` can make gets a step, and the step lets etcdtui in. ssh is real."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from pathlib import Path
 
+import paramiko
 import pytest
+from paramiko.server import InteractiveQuery
 
 from etcdtui.advice_text import find_runnable_command
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
@@ -22,7 +24,7 @@ from etcdtui.remote.ssh.connection import ConnectTimeouts, open_connection
 from etcdtui.remote.ssh.shared_login import get_socket_path
 from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.live.access.ssh_setups import LASTING_COMMANDS, Site, change_host_key
-from tests.live.ssh_servers import LONG_TIMEOUTS, SSHD, Sshd, run_in_threads, stop_on_exit
+from tests.live.ssh_servers import LONG_TIMEOUTS, SSHD, ParamikoServer, Sshd, run_in_threads, stop_on_exit
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = [
@@ -103,6 +105,38 @@ def test_printed_step_lets_a_running_etcdtui_in(make_site, sshd, ssh, is_key_loc
     if is_key_locked:
         lock_key(site)
     runner = open_runner(site, resolve(site))
+    follow_step(site, runner)
+    assert works(runner)
+
+
+class SecondFactorServer(ParamikoServer):
+    """sshd would need a system account with a password for this."""
+
+    def __init__(self, directory: Path, method: str) -> None:
+        self.method = method
+        super().__init__(directory)
+
+    def get_allowed_auths(self, username: str) -> str:
+        return self.method
+
+    def check_auth_publickey(self, username: str, key: paramiko.PKey) -> int:
+        return paramiko.AUTH_PARTIALLY_SUCCESSFUL
+
+    def check_auth_password(self, username: str, password: str) -> int:
+        return paramiko.AUTH_SUCCESSFUL if password == "secret" else paramiko.AUTH_FAILED
+
+    def check_auth_interactive(self, username: str, submethods: str) -> InteractiveQuery:
+        return InteractiveQuery("", "", "Code:")
+
+    def check_auth_interactive_response(self, responses: list[str]) -> int:
+        return self.check_auth_password("", *responses)
+
+
+@pytest.mark.parametrize("method", ["password", "keyboard-interactive"])
+def test_printed_step_gets_past_a_second_factor(make_site, tmp_path, method):
+    site, server = make_site(), SecondFactorServer(tmp_path / "second", method)
+    site.cleanup.callback(server.stop)
+    runner = site.cleanup.enter_context(closing(server.runner()))
     follow_step(site, runner)
     assert works(runner)
 
