@@ -132,11 +132,10 @@ class RepairRequest:
             raise NotAllowed(
                 f"{diagnosis.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
             ) from exc
-        decision = _add_outage_risk(view, decision)
+        decision = _add_outage_risk(view, _add_restore_pod_risk(view, decision))
         # The summary has the plan's own, longer measurement of the disk.
         reasons = tuple(str(row) for row in diagnosis.reasons if row.label != CONTENTS_LABEL)
         procedure = build(context.make_run_id(KIND), view.name, decision, reasons)
-        procedure = replace(procedure, warning=_warn_of_restore_pod(view, decision))
         summary = (
             *procedure.summary,
             *(summarise_kept_backups(view, host) if action is Action.FREE_DISK else ()),
@@ -188,9 +187,12 @@ def _do_read_hosts_lack_api_server(view: ClusterView) -> bool:
     return any(manifests) and not any("kube-apiserver-pod.yaml" in names for names in manifests)
 
 
-def _warn_of_restore_pod(view: ClusterView, decision: RepairDecision) -> str:
+def _add_restore_pod_risk(view: ClusterView, decision: RepairDecision) -> RepairDecision:
     pod = find_restore_pods(view).get(decision.name) if _restarts_etcd(decision.cause) else None
-    return f"{decision.name} runs the restore pod, and {pod.restart_effect}." if pod else ""
+    if pod is None:
+        return decision
+    risk = make_outage_risk(f"{decision.name} runs the restore pod, and {pod.restart_effect}.")
+    return replace(decision, accept=(*decision.accept, replace(risk, node=decision.name)))
 
 
 def _choose_problem(view: ClusterView, member_id: int) -> NodeProblem | None:

@@ -35,7 +35,6 @@ from etcdtui.procedures.engine.procedure import (
     LocalWork,
     Step,
     StepContext,
-    pass_with_warnings,
 )
 from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.obstacle_checks import Intent
@@ -360,8 +359,14 @@ def _check_data_is_not_restored(context: StepContext, decision: RepairDecision) 
     if not revisions:
         return CheckResult(True, "No member was seen to have a leader, so the data was not compared.")
     database = read_database(context, decision.host, get_own_database_path(context, decision.host))
+    if database.unreadable:
+        return CheckResult(
+            False,
+            f"The data on {decision.host} may be from another cluster. {database.error} If another try fails "
+            f"too, replace {decision.name} instead.",
+        )
     if database.position is None:
-        return pass_with_warnings("", f"The data on {decision.host} was not compared. {database.error}")
+        return CheckResult(True, f"{decision.host} has no data that could start a second cluster.")
     is_foreign = is_same_cluster(database.member_ids, list_member_ids(view)) is False
     if not is_foreign and database.position.revision > max(revisions):
         # It may have applied writes since the others were asked.

@@ -10,6 +10,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import SECRETS
 from etcdtui.model.cluster.platform import TimeSource
+from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
@@ -537,6 +538,26 @@ def test_data_that_is_ahead_is_not_started_while_the_others_are_silent(broken, m
     monkeypatch.setattr(start_steps, "read_database", read_restored_data)
     assert etcdtui.run(plan).ending is not Ending.DONE
     assert MANIFESTS["etcd"] not in cluster.hosts[NODE_3].files
+
+
+@pytest.mark.tier("ci")
+def test_data_that_cannot_be_read_is_not_started_beside_a_quorum(broken):
+    cluster, etcdtui = broken("manifest")
+    plan = etcdtui.plan(REQUEST)
+    cluster.hosts[NODE_3].has_read_errors = True
+    assert etcdtui.run(plan, YesFlag(plan)).code is Refusal.OTHER_CLUSTER
+    assert MANIFESTS["etcd"] not in cluster.hosts[NODE_3].files
+
+
+@pytest.mark.tier("ci")
+def test_yes_flag_does_not_restart_a_restore_pod(broken):
+    cluster, etcdtui = broken("frozen")
+    files = cluster.hosts[NODE_3].files
+    files[MANIFESTS["etcd"]] = replace(files[MANIFESTS["etcd"]], restore=RestorePod.QUORUM)
+    etcdtui.wait(0)
+    plan = etcdtui.plan(REQUEST)
+    assert "drops all other members" in dict(plan.summary)["Risk"]
+    assert (etcdtui.run(plan, YesFlag(plan)).ending, cluster.changes) == (Ending.CANCELLED, [])
 
 
 @pytest.mark.tier("ci")
