@@ -234,7 +234,9 @@ def collect_host_evidence(cluster, host):
 
 
 def _find_moved_data(cluster, host):
-    since = cluster.now - MAX_MOVED_DATA_AGE_SECONDS if MANIFESTS["etcd"] in host.files else 0.0
+    if MOVED_DATA[0] in host.files and MANIFESTS["etcd"] not in host.files:
+        return MOVED_DATA[0]
+    since = cluster.now - MAX_MOVED_DATA_AGE_SECONDS
     return next(
         (path for path in MOVED_DATA if path in host.files and host.files[path].modified >= since), ""
     )

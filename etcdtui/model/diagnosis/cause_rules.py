@@ -40,6 +40,7 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.diagnosis.exchange_rules import needs_machine
+from etcdtui.model.diagnosis.moved_data import diagnose_data_restored_by_hand
 from etcdtui.model.diagnosis.reversible_causes import gate_irreversible_advice
 from etcdtui.model.diagnosis.routine_rules import (
     diagnose_pending_start,
@@ -525,6 +526,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     diagnose_pending_start,
     _diagnose_logged_failure,
     unreachable_rules.diagnose_waiting_to_join,
+    diagnose_data_restored_by_hand,
     unreachable_rules.diagnose_missing_manifest,
     partial(_find_host_condition, Cause.DISK_FULL),
     diagnose_stray_process,

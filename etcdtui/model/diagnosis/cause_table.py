@@ -501,6 +501,15 @@ class Cause(PublicCode):
         when_to_replace="Otherwise, replace the member",
         disruption=Disruption.MEMBER_RESET,
     )
+    RESTORE_BY_HAND = CauseInfo(
+        "restore-by-hand",
+        "its etcd runs on the data of an unfinished restore by hand",
+        RecommendedAction.REPAIR,
+        "Finish that restore, or stop its etcd and return to the earlier data",
+        can_return=CanReturn.WITH_ITS_DATA,
+        on_restart=OnRestart.NO_WORSE,
+        on_restore=OnRestore.NO_OBSTACLE,
+    )
     DATA_DAMAGED = CauseInfo(
         "data-damaged",
         "its database or write-ahead log is damaged",

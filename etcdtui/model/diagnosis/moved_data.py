@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-import posixpath
 import shlex
 from dataclasses import replace
 
+from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
+from etcdtui.model.cluster.probes.host_evidence import OLD_MEMBER_DATA_PATH, TMP_DATA_PATH
 from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.text import sanitize
+
+_UNUSED_DATA_NAME = "restore-unused"  # also shows that the host has gone back to its earlier data
 
 
 def account_for_moved_data(evidence: Evidence, wiped: Diagnosis) -> Diagnosis | None:
@@ -23,16 +26,14 @@ def account_for_moved_data(evidence: Evidence, wiped: Diagnosis) -> Diagnosis | 
     if procedure := _find_superseding_procedure(evidence):
         return replace(wiped, summary=f"{summary} for a {procedure}", reasons=reasons)
     step = "If it is this member's latest data, move it back"
-    if moved.endswith("/tmp/etcd/member"):
+    if moved.endswith(TMP_DATA_PATH):
         step = "Do not reboot its host, which can empty /tmp. If the data is sound, move it back"
     command = ""
     if own_host and own_host.data and evidence.has_data is False:
         directory = sanitize(own_host.data.path, 200)
-        commands = (
-            ("mkdir", "-pm", "700", directory),
-            ("mv", "-T", moved, posixpath.join(directory, "member")),
+        command = _join_commands(
+            ("mkdir", "-pm", "700", directory), ("mv", "-T", moved, f"{directory}/member")
         )
-        command = " && ".join(shlex.join(("sudo", *arguments)) for arguments in commands)
     else:
         step = f"{step}, in place of the empty database that etcd has made"
     return Diagnosis(
@@ -46,11 +47,65 @@ def account_for_moved_data(evidence: Evidence, wiped: Diagnosis) -> Diagnosis | 
     )
 
 
+def diagnose_data_restored_by_hand(evidence: Evidence) -> Diagnosis | None:
+    """Detect a restore with etcdctl that has replaced the member's data, but has not reached quorum.
+
+    Going on would lose writes and lower the revision, while the earlier data is still there.
+    """
+    moved, own_host = evidence.host_evidence.moved_data, evidence.probe.own_host
+    if not (moved.endswith(OLD_MEMBER_DATA_PATH) and own_host and own_host.data and evidence.has_data):
+        return None
+    voters = [row for row in evidence.health.members if row.is_voting]
+    if voters and not any(_UNUSED_DATA_NAME in _list_leftovers(row) for row in voters):
+        return None  # they run on the restored data
+    probes = evidence.view.probes.values() if own_host.has_manifest else (evidence.probe,)
+    paths = (
+        path for probe in probes if probe.host_evidence for path in probe.host_evidence.moved_manifests or ()
+    )
+    manifest = next((path for path in paths if path.endswith("/manifests-backup/etcd-pod.yaml")), "")
+    if not manifest:
+        return None
+    summary = f"an unfinished restore by hand has replaced {evidence.name}'s data"
+    reasons = make_rows("Data", f"{moved} holds its earlier database")
+    choice = "Finish that restore if you mean to lose the writes since its backup. To keep them,"
+    if own_host.has_manifest:
+        command = _join_commands(("mv", "-n", own_host.manifest_path, manifest))
+        return Diagnosis(
+            Cause.RESTORE_BY_HAND, summary, reasons, step=f"{choice} stop its etcd", command=command
+        )
+    directory = sanitize(own_host.data.path, 200)
+    member = f"{directory}/member"
+    command = _join_commands(
+        ("mv", "-T", member, f"{directory}/{_UNUSED_DATA_NAME}"), ("mv", "-T", moved, member)
+    )
+    return Diagnosis(
+        Cause.DATA_MOVED, summary, reasons, step=f"{choice} move its earlier data back", command=command
+    )
+
+
+def _join_commands(*commands: tuple[str, ...]) -> str:
+    return " && ".join(shlex.join(("sudo", *arguments)) for arguments in commands)
+
+
 def _find_superseding_procedure(evidence: Evidence) -> str:
     """Return the procedure that is too far along for the data to come back, or ""."""
     if find_restore_pods(evidence.view):
         return "restore"  # it would start the old cluster beside the restored one
+    if not evidence.health.quorum.has_majority:
+        return ""
+    waiting = [
+        row
+        for row in evidence.health.members
+        if any(name.startswith("restore-") for name in _list_leftovers(row))
+    ]
+    if evidence.row in waiting and not any(row.is_voting for row in waiting):
+        return "restore"  # with etcdctl, and the other members already run from its data
     # Only the documented replacement puts the manifest there, and with quorum it loses nothing.
     manifests = evidence.host_evidence.moved_manifests or ()
     is_replacement = any(path.endswith("/etcd-backup/etcd-pod.yaml") for path in manifests)
-    return "replacement" if is_replacement and evidence.health.quorum.has_majority else ""
+    return "replacement" if is_replacement else ""
+
+
+def _list_leftovers(row: MemberHealth) -> tuple[str, ...]:
+    facts = row.host.facts.value if row.host else None
+    return facts.leftover_files if facts else ()

@@ -15,6 +15,7 @@ from etcdtui.model.cluster.probes.host_evidence import (
     KERNEL_LOG_SECONDS,
     KUBELET_LOG_SECONDS,
     NOT_INSTALLED,
+    TMP_DATA_PATH,
     DataMounts,
     HostEvidence,
     HostMessage,
@@ -315,19 +316,22 @@ def _describe_mount_unit(properties: Mapping[str, str]) -> str:
 def _find_moved_data(sections: _Sections, layout: Layout, now: float | None, *, has_manifest: bool) -> str:
     """Return the directory of the newest database that somebody has moved out of its place.
 
-    Beside a manifest, an old one is taken for a forgotten copy. Without one, no etcd can have written since.
+    An old one is taken for a forgotten copy, unless it is in /tmp and etcd has had no manifest to run since.
     """
-    max_age = MAX_MOVED_DATA_AGE_SECONDS if has_manifest else math.inf
     data_path = layout.resolve(layout.data)
+    may_be_old = not has_manifest
     for line in reversed(sections.get("database", ())):
         written, _, path = line.partition(" ")
         written_at = _parse_number(written)
         directory = path.removesuffix("/snap/db")
-        if now is None or written_at is None or now - written_at > max_age:
+        if now is None or written_at is None:
             continue
+        is_recent = now - written_at <= MAX_MOVED_DATA_AGE_SECONDS
         suffix = directory.removeprefix(data_path)
         if _SUPERSEDED_DATA_PATTERN.fullmatch(suffix):
-            max_age = MAX_MOVED_DATA_AGE_SECONDS  # it is later than the remaining ones
-        elif suffix != "/member":
+            may_be_old = False  # etcd has run since the remaining ones
+        elif suffix != "/member" and (
+            is_recent or (may_be_old and directory == layout.resolve(TMP_DATA_PATH))
+        ):
             return sanitize(directory, 200)
     return ""

@@ -10,6 +10,7 @@ from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.planning.risks import AcceptableRisk, list_risks
@@ -93,6 +94,11 @@ def plan_csr_approval(
         (sanitize(request.name, 40), request.summary) for request in waiting[:MAX_LISTED_REQUESTS]
     )
     unlisted = len(waiting) - len(summary)
+    # Between its two requests, nothing tells a node without a member from one whose kubelet has failed.
+    joining = {
+        each.name for each in join_nodes(view) if not each.row and each.api_node and not each.api_node.ready
+    }
+    node = node or next((request.node for request in waiting if request.node in joining), "")
     decision = CsrDecision(node, list_risks(_INTENT.list_obstacles(view)))
     procedure = build(procedure_id, view.name, decision, reasons)
     if unlisted:

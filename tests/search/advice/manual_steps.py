@@ -164,12 +164,16 @@ def _retire_host(cluster, host, step):
 
 def _move_files(cluster, host, step):
     """The user knows only the paths in the step's command."""
-    *_, source, target = shlex.split(step.command)
-    return host.files.move(source, target + posixpath.basename(source) if target.endswith("/") else target)
+    commands = [shlex.split(command) for command in step.command.split(" && ")]
+    moves = [command[-2:] for command in commands if command[:2] == ["sudo", "mv"]]
+    return bool(moves) and all(
+        host.files.move(source, target + posixpath.basename(source) if target.endswith("/") else target)
+        for source, target in moves
+    )
 
 
 _HOST_CURES = {
-    **dict.fromkeys((Cause.MANIFEST_COPY, Cause.DATA_MOVED), _move_files),
+    **dict.fromkeys((Cause.MANIFEST_COPY, Cause.DATA_MOVED, Cause.RESTORE_BY_HAND), _move_files),
     Cause.NO_MEMBER: _retire_host,
     Cause.SLOW: _end_slowness,
     Cause.SLOW_DISK: _repair_storage,

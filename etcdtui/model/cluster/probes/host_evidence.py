@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 KERNEL_LOG_SECONDS, KUBELET_LOG_SECONDS = 3600.0, 900.0
+# Where OpenShift's documented restores put the data: that with cluster-restore.sh, and that with etcdctl
+TMP_DATA_PATH, OLD_MEMBER_DATA_PATH = "/tmp/etcd/member", "/home/core/assets/old-member-data/member"
 NOT_INSTALLED = "not installed"  # the state of a unit that systemd does not know
 
 

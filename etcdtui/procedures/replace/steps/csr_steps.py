@@ -5,7 +5,8 @@ The serving certificate of a host whose client certificate the user approved nee
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from functools import partial
 
 from etcdtui.model.membership.members import parse_url_host
@@ -18,14 +19,25 @@ from etcdtui.procedures.node_csrs.approval import CsrApprover
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.steps.operator_steps import list_if_supported
 
+_EXPLANATION = "An approved request lets a node into the cluster. Only requests of the new host are offered."
+
 
 def make_approval_step(decision: ReplaceDecision, key: str, title: str) -> Step:
     """Build a step that offers the new host's requests for approval. It is skipped if none is pending."""
-    return _make_approver(decision).make_step(
-        key,
-        title,
-        "An approved request lets a node into the cluster. Only requests of the new host are offered.",
-    )
+    return _make_approver(decision).make_step(key, title, _EXPLANATION)
+
+
+def make_late_approval_step(decision: ReplaceDecision) -> Step:
+    """A host without a Node is now another one, such as a machine set's next, and would stall the rollout."""
+
+    def list_registered_nodes(api: KubernetesApi, _: Collection[str]) -> dict[str, set[str]]:
+        registered = set(map(_get_name, list_if_supported(api, NODES_PATH)))
+        return {
+            node: names for node, names in list_expected_nodes(decision, api).items() if node in registered
+        }
+
+    approver = replace(_make_approver(decision), get_expected_nodes=list_registered_nodes)
+    return approver.make_step("csr late", "Approve late certificate requests", _EXPLANATION)
 
 
 def make_pending_request_check(decision: ReplaceDecision) -> Check:

@@ -64,7 +64,7 @@ def make_late_approval_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
         return ()
     return (
         replace(
-            csr_steps.make_approval_step(decision, "csr late", "Approve late certificate requests"),
+            csr_steps.make_late_approval_step(decision),
             phase=NEW_MEMBER_PHASE,
         ),
     )
