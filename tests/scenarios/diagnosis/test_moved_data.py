@@ -32,7 +32,7 @@ def test_no_restore_is_recommended_while_a_majority_has_its_data_in_tmp(simulate
     cluster, etcdtui = simulate()
     move_to_tmp(cluster, NODE_2, NODE_3)
     etcdtui.wait(120)
-    advice = advise_on_survey(etcdtui.survey())
+    advice = advise_on_survey(etcdtui.operations.survey_for_restore())
     assert not advice.recommends_restore and "/tmp/etcd" in advice.reason
 
 
@@ -41,4 +41,7 @@ def test_data_in_tmp_on_the_last_host_is_offered_as_the_survivor(simulate):
     inject(cluster, "machine gone", NODE_2, NODE_3)
     move_to_tmp(cluster, NODE_1)
     etcdtui.wait(120)
-    assert advise_on_survey(etcdtui.survey()).survivor_offer.survivor.path == "/tmp/etcd/member/snap/db"
+    assert (
+        advise_on_survey(etcdtui.operations.survey_for_restore()).survivor_offer.survivor.path
+        == "/tmp/etcd/member/snap/db"
+    )
