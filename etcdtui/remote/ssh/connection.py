@@ -398,6 +398,10 @@ def _start_transport(
                     SLOW_LOGIN_HINT,
                 ) from exc
             raise make_unresponsive_error(hop, f"no SSH greeting within {timeouts.banner:g} s") from exc
+        if proxy_command:
+            raise Unreachable(
+                f"The ProxyCommand ({proxy_command.program}) ended before the login to {hop.name}."
+            ) from exc
         raise Unreachable(
             f"{hop.name} closed the connection before the login "
             f"({describe_exception(exc, 'no reason given')}).",

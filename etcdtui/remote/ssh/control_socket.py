@@ -28,7 +28,7 @@ class _PlainPacketizer(Packetizer):
         super().__init__(sock)
         self._send_lock = threading.Lock()
 
-    def write_all(self, out: bytes) -> None:
+    def write_all(self, out: object) -> None:
         """Drop paramiko's greeting, which is all that it writes directly."""
 
     def send_frame(self, body: bytes) -> None:

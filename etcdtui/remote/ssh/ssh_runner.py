@@ -8,7 +8,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from etcdtui.errors import Unreachable
+from etcdtui.advice_text import Advice, list_commands
+from etcdtui.errors import TimedOut, Unreachable
 from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.remote import command_wrapping
 from etcdtui.remote.output_capture import (
@@ -23,7 +24,7 @@ from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.connection import ConnectTimeouts, SshConnection, open_connection
 from etcdtui.remote.ssh.login_shell import format_command
 from etcdtui.remote.ssh.pool import ConnectionPool, LoginPause
-from etcdtui.remote.ssh.shared_login import get_socket_path
+from etcdtui.remote.ssh.shared_login import get_socket_path, suggest_shared_login
 
 MAX_START_ATTEMPTS = 8
 SESSION_RELEASE_SECONDS = 0.05  # sshd still counts a session for a moment after it was closed
@@ -132,7 +133,7 @@ class SshRunner:
         # Only a command that certainly did not reach the host is retried.
         for _ in range(MAX_START_ATTEMPTS):
             started, allowance = time.monotonic(), self.login_allowance
-            connection = self._pool.acquire(deadline, exclusive=exclusive)
+            connection = self._acquire(deadline, exclusive=exclusive)
             deadline += min(allowance, time.monotonic() - started)
             try:
                 ssh_command = _start_with_retry(connection, self.host, build_command(), deadline, window)
@@ -153,6 +154,16 @@ class SshRunner:
             f"{self.host} refuses further sessions: {refusal}.",
             "Its sshd allows too few (MaxSessions), or hung commands are using them up.",
         ) from refusal
+
+    def _acquire(self, deadline: float, *, exclusive: bool) -> SshConnection:
+        try:
+            return self._pool.acquire(deadline, exclusive=exclusive)
+        except TimedOut as error:
+            # The caller may give up before a ProxyCommand does that waits for its user.
+            has_worked = self._has_gnu_timeout is not None
+            if self.target.proxy_command and not has_worked and not list_commands(error.hint):
+                error.hint = Advice(error.hint, suggest_shared_login(self.target))
+            raise
 
     def _reconnect_after_login_with_ssh(self) -> None:
         """End the pause after a refused login as soon as the user has opened a connection."""

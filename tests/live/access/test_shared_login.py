@@ -109,6 +109,15 @@ def test_printed_step_lets_a_running_etcdtui_in(make_site, sshd, ssh, is_key_loc
     assert works(runner)
 
 
+def test_step_is_given_while_a_proxy_command_still_waits_for_its_user(make_site):
+    target = replace(make_site().server.target(), proxy_command="sleep 600")
+    with closing(SshRunner(target, timeouts=ConnectTimeouts(banner=1.0))) as runner:
+        with pytest.raises(Unreachable, match="still waiting") as caught:
+            runner.run(("true",), timeout=0.01)
+        assert find_runnable_command(caught.value.hint)
+        poll_until(lambda: not runner._pool._attempt_count)
+
+
 class SecondFactorServer(ParamikoServer):
     """sshd would need a system account with a password for this."""
 
