@@ -188,7 +188,8 @@ def _log_in(target: SshTarget, timeouts: ConnectTimeouts, on_phase: Callable[[st
             # An ignored option of ssh_config may be the reason.
             ignored = explain_ignored_keywords(hop.ignored_keywords, exc)
             exc.hint = Advice(exc.hint, *ignored, *hop.notes)
-        if isinstance(exc, AuthFailed) and hop is target and hop.user != "core":
+        is_user_doubtful = hop.user != "core" and not isinstance(exc, public_key_auth.LoginIncomplete)
+        if isinstance(exc, AuthFailed) and hop is target and is_user_doubtful:
             exc.hint = Advice(exc.hint, f"On OpenShift the user is core: core@{hop.name}.")
         raise
 

@@ -16,6 +16,10 @@ from etcdtui.remote.ssh.paramiko_internals import LoginExchange
 from etcdtui.text import describe_exception, join_with_and, sanitize
 
 
+class LoginIncomplete(AuthFailed):
+    """The host has accepted a key, so the user's name is right."""
+
+
 def authenticate(transport: paramiko.Transport, target: SshTarget, on_phase: Callable[[str], None]) -> None:
     """Log in. Raises AuthFailed or TimedOut."""
     on_phase("the ssh-agent")
@@ -84,7 +88,7 @@ def _try_keys(
         return
     if signing_errors:
         name, error = signing_errors.popitem()
-        raise AuthFailed(
+        raise LoginIncomplete(
             f"{target.name} accepts {name}, but that key did not sign ({describe_exception(error)}).",
             "Confirm its use or touch the security key when asked. A key that was added with ssh-add -h "
             "must be added again without it.",
@@ -112,7 +116,7 @@ def _make_auth_error(
         f"etcdtui itself logs in only with keys, not with {join_with_and(keywords)}." if keywords else ""
     )
     if login.is_partly_authenticated:
-        return AuthFailed(
+        return LoginIncomplete(
             f"{target.name} requires more than a key from {target.user}: {methods}.",
             "" if keywords else "Add the other key with IdentityFile or ssh-add.",
         )
