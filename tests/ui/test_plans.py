@@ -34,6 +34,7 @@ def find_etcdctl():
 def plan_with_longest_warning(simulate, fault, *numbers, size=3):
     """The probe finds out only that connections are refused."""
     cluster, etcdtui = simulate(size=size)
+    cluster.machine_config.create_pool()
     inject(cluster, fault, *(f"masternode{number}" for number in numbers))
     refused = SourceFailure(Fault.REFUSED, "connection refused")
     attempts = [ConnectionAttempt(host, Port.CLIENT, "", False, problem=refused) for host in (NODE_1, NODE_2)]

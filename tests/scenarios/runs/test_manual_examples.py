@@ -17,6 +17,11 @@ from tests.support.restore.simulated import STOPPED, back_up, plan_undo
 pytestmark = pytest.mark.tier("ci")
 
 
+def plan_replacement(cluster, etcdtui):
+    cluster.machine_config.create_pool()
+    return planned(CRASHING)(cluster, etcdtui)
+
+
 def plan_repair(cluster, etcdtui):
     inject(cluster, "kubelet", NODE_3)
     etcdtui.wait(60)
@@ -40,7 +45,7 @@ def plan_moving_back(cluster, etcdtui):
 
 PLANNERS = {
     "diagnosis": plan_repair,
-    "replace": planned(CRASHING),
+    "replace": plan_replacement,
     "backup": lambda _, etcdtui: etcdtui.plan(BackupRequest()),
     "restore": plan_restore,
     "undo": plan_moving_back,

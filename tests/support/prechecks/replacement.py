@@ -192,7 +192,7 @@ WITHOUT_OPERATOR = {
     "state": (make_read_only,),
     "right one": (swap_cluster, answer_probe, make_read_only, delete_images),
     "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host, move_data_back),
-    "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE),
+    "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE, save_manifest_copy),
     "aside": CRASHING["aside"],
     "add": (swap_cluster, fail_second_member, add_other_learner, install_operator),
     "promote": (fail_second_member,),

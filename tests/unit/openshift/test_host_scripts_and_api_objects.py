@@ -795,6 +795,8 @@ _CONFIG = "machineconfiguration.openshift.io"
         ({"currentConfig": "a", "desiredConfig": "a", "state": "Done"}, NodeUpdate.NONE),
         ({"currentConfig": "a", "desiredConfig": "a", "state": "Degraded"}, NodeUpdate.NONE),
         ({"currentConfig": "a", "desiredConfig": "b", "state": "Done"}, NodeUpdate.RUNNING),
+        ({"currentImage": "a", "desiredImage": "a", "state": "Done"}, NodeUpdate.NONE),
+        ({"desiredImage": "b", "state": "Done"}, NodeUpdate.RUNNING),
         ({"state": "Working"}, NodeUpdate.RUNNING),
         ({"state": "Rebooting"}, NodeUpdate.RUNNING),
         ({"desiredDrain": "drain-b", "lastAppliedDrain": "uncordon-a"}, NodeUpdate.RUNNING),
