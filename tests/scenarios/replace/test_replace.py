@@ -243,8 +243,8 @@ def test_plan_shows_the_cause_the_quorum_counts_and_the_machine_and_warns_of_a_r
     assert "it may be rebooting" in simulate(planned(OFF), machines="none")[1].prepared.warning
 
 
-@pytest.mark.parametrize(("version", "has_guard"), [("4.9.33", False), ("4.10.0", True), ("4.20.1", True)])
-def test_quorum_guard_is_turned_off_only_from_openshift_4_10(simulate, version, has_guard):
+@pytest.mark.parametrize(("version", "has_guard"), [("4.7.33", False), ("4.10.0", True), ("4.20.1", True)])
+def test_quorum_guard_is_turned_off_only_from_openshift_4_8(simulate, version, has_guard):
     cluster, etcdtui = simulate(planned(CRASHING))
     cluster.store.patch(CLUSTER_VERSIONS, "version", {"status": {"desired": {"version": version}}})
     plan = etcdtui.plan(REQUEST)

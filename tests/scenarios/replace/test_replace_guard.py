@@ -33,6 +33,7 @@ from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
 from etcdtui.procedures.replace.outage import find_unread_fact
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.replace.sole_backup import list_backup_risks
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.search.by_hand import approve_requests
 from tests.sim.api import CLUSTER_VERSIONS
@@ -315,6 +316,15 @@ def test_machine_of_a_lost_host_that_answers_again_is_not_deleted(simulate):
     user = make_user().at("machine old", StepState.WAITING, cluster.hosts[NODE_3].power_on)
     finished = etcdtui.run(etcdtui.prepared, user)
     assert "answers again" in finished.message and "prod-master-2" not in list_written(cluster, "delete")
+
+
+@CI
+def test_stuck_rollout_asks_for_a_forced_backup_which_then_counts_in_later_questions(simulate):
+    _, etcdtui = simulate(lose_host_in_rollout)
+    (command,) = etcdtui.prepared.get_step("backup").manual_commands
+    assert command.command.endswith("backup --force") and list_backup_risks(etcdtui.wait(1), NODE_3)
+    etcdtui.complete(etcdtui.plan(BackupRequest(force=True)), make_user())
+    assert not list_backup_risks(etcdtui.monitor.refresh_backup_listings(10), NODE_3)
 
 
 @CI

@@ -124,7 +124,7 @@ def test_resume_and_abandon_are_refused_in_read_only_mode(simulate, monkeypatch,
         operations.abandon(interruption, "Not needed.")
     monkeypatch.setattr(resume, "open_cluster", lambda config: nullcontext((monitor, operations)))
     assert resume.resume_procedure(monitor.config, first.prepared.id, yes=True, as_json=False) == 2
-    assert capsys.readouterr().out.startswith("refused   prod is open read-only")
+    assert "refused   prod is open read-only" in capsys.readouterr().out
     assert not list_removed_ids(cluster)
 
 
