@@ -6,6 +6,7 @@ import base64
 import contextlib
 import hashlib
 import importlib.util
+import json
 import logging
 import os
 import select
@@ -36,6 +37,7 @@ from etcdtui.errors import (
 from etcdtui.local_files import BLOCK_BYTES, TransferProgress
 from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadItem, upload_and_verify
 from etcdtui.stores.download import download_from_store
+from etcdtui.stores.public_access import require_private
 from etcdtui.stores.s3 import PART_BYTES, S3Store
 from tests.live.store_servers import make_certificate, serve_moto
 from tests.support.aws import isolate_aws_environment
@@ -464,6 +466,7 @@ def test_upload_memory_does_not_grow_with_the_file_size(moto, tmp_path):
     code = """
 import resource, sys
 from pathlib import Path
+from etcdtui.stores.public_access import require_private
 from etcdtui.stores.s3 import S3Store
 store, peaks = S3Store("m", "etcd", endpoint=sys.argv[1], plain=True), []
 for name in ("small", "large"):
@@ -479,3 +482,17 @@ print(peaks[1] - peaks[0])
         [sys.executable, "-c", code, moto[1], tmp_path], check=True, capture_output=True, text=True
     )
     assert int(result.stdout) < 3 * PART_BYTES / 1024
+
+
+def test_bucket_is_refused_only_while_its_policy_lets_everybody_read(moto):
+    _, url, client = moto
+    store = make_store(url)
+    require_private(store, "a")
+    rule = {"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::etcd/*"}
+    client.put_bucket_policy(Bucket="etcd", Policy=json.dumps({"Version": "2012-10-17", "Statement": [rule]}))
+    try:
+        with pytest.raises(NotAllowed, match="Everybody can read minio"):
+            require_private(store, "a")
+    finally:
+        client.delete_bucket_policy(Bucket="etcd")
+    assert store.list() == []

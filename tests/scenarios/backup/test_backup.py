@@ -14,9 +14,12 @@ from etcdtui.procedures.backup.transfer_times import add_transfer_times, summari
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.repair.disk_steps import find_superseded_data
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.stores.backup_locations import ConfiguredStore
+from etcdtui.stores.directory import DirectoryStore
 from tests.sim.faults import inject
 from tests.sim.files import LAYOUT, File
 from tests.sim.openshift_scripts import ETCDCTL
+from tests.sim.program import Etcdtui
 from tests.sim.sweeps import complete_with_kills
 from tests.sim.user import User
 from tests.support.procedures.fakes import FakeContext
@@ -171,3 +174,14 @@ def test_plan_gives_the_times_of_the_measured_link(simulate):
     large = add_transfer_times(large, etcdtui.monitor)
     assert (large.download_seconds, large.second_node_seconds) == pytest.approx((200, 800), rel=0.2)
     assert dict(summarise_transfer_times(large))["Copying"].endswith(f" min to {large.second}")
+
+
+def test_plain_backup_is_not_uploaded_to_a_share_that_everybody_can_read(simulate, monkeypatch):
+    cluster, etcdtui = simulate()
+    (share := etcdtui.directory / "nas").mkdir()
+    monkeypatch.setattr(DirectoryStore, "is_public", lambda *_: True)
+    store = ConfiguredStore("nas", lambda: DirectoryStore("nas", share))
+    timer = Etcdtui(cluster, etcdtui.directory, stores=(store,))
+    finished = timer.run(timer.plan(BackupRequest()))
+    assert "Everybody can read nas" in finished.message and not list(share.iterdir())
+    assert timer.monitor.refresh_backup_listings(10).known_backups[0].is_verified
