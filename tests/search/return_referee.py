@@ -7,7 +7,7 @@ from tests.search.properties import Property
 from tests.sim.files import DATA
 
 REACTION_SECONDS = 30.0  # a connection times out, and the other hosts confirm the lock
-_REFUSED_LOGINS = ("login", "host key")  # nothing can be moved there, so the user must be told
+_REFUSED_LOGINS = ("login", "host key", "refused")  # nothing can be moved there, so the user must be told
 
 
 class ReturnReferee:
@@ -90,7 +90,7 @@ class ReturnReferee:
     def _can_act(self, run, host):
         locks = {other.lock.run for other in self._cluster.hosts.values() if other.lock}
         is_displaced = not locks <= run.own_run_ids
-        answers = host.is_on and host.ssh_fault not in ("silent", "refused")
+        answers = host.is_on and host.ssh_fault != "silent"
         drops_commands = host.lost_requests or host.lost_responses
         return answers and not drops_commands and host.hostname == host.name and not is_displaced
 

@@ -69,6 +69,11 @@ def has_sign_of_life(decision: RestoreTargets, view: ClusterView) -> bool:
     )
 
 
+def shows_host_is_on(error: EtcdTuiError) -> bool:
+    refused_by_host = isinstance(error, ConnectionRefused) and not isinstance(error, ForwardingRefused)
+    return refused_by_host or not isinstance(error, Unreachable) or error.has_host_answered
+
+
 def _check_host_is_off(context: StepContext, view: ClusterView, node: ControlPlaneNode) -> CheckResult:
     host = next((host for host in view.hosts if host.name == node.host), None)
     if host is None:  # its Node and its member are gone, and with them its address
@@ -80,8 +85,7 @@ def _check_host_is_off(context: StepContext, view: ClusterView, node: ControlPla
             f"{node.host} responds over SSH again, and may have newer data. Nothing has been restored yet, "
             "so abandon this run and take the cluster's next step. To continue instead, power it off.",
         )
-    refused_by_host = isinstance(error, ConnectionRefused) and not isinstance(error, ForwardingRefused)
-    if refused_by_host or not isinstance(error, Unreachable) or error.has_host_answered:
+    if shows_host_is_on(error):
         return CheckResult(
             False,
             f"{node.host} is not off; it responded: {error.message} Power it off, or repair SSH and plan "

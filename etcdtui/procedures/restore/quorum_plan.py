@@ -23,6 +23,7 @@ from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.planning.data_inventory import list_hosts
+from etcdtui.model.planning.risks import AcceptableRisk
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.move_aside import can_move_data_out
@@ -109,6 +110,9 @@ def plan_quorum_restore(
     route = choose_survivor_route(survey, host)
     if host is None:  # the advice still offers the survivor, so that no older backup becomes the default
         require_no_later_restore(survey, route.survivor)
+    alarm_warning = _warn_about_alarms(view, route.candidate.host.name)
+    if alarm_warning:
+        route = replace(route, risks=(*route.risks, _make_corruption_risk(route.candidate.host.name)))
     if route.uses_quorum_script:
         decision = _decide_quorum_script(survey, layout_of, route, stamp, earlier_revision)
         procedure = build(procedure_id, view.name, decision, route.reasons)
@@ -136,8 +140,18 @@ def plan_quorum_restore(
     targets = procedure.get_decision(RestoreTargets)
     require_client_url(targets.recovery)
     warning = format_restore_warning(survey, targets, advise_on_survey(survey))
-    warning = f"{warning} {_warn_about_alarms(view, route.candidate.host.name)}".strip()
+    warning = f"{warning} {alarm_warning}".strip()
     return replace(procedure, warning=warning, unread=survey.unread_sources)
+
+
+def _make_corruption_risk(host: str) -> AcceptableRisk:
+    return AcceptableRisk(
+        "corrupt",
+        "Accept data that may be corrupt",
+        f"etcd has raised CORRUPT, so the members' data differs. That of {host} may be the wrong one, "
+        "and every member would copy it. A backup from before the alarm is safer.",
+        f"trust the data of {host}",
+    )
 
 
 def _warn_about_alarms(view: ClusterView, host: str) -> str:

@@ -326,9 +326,10 @@ def test_old_cluster_that_starts_before_ssh_answers_is_stopped_and_reported(star
 
 
 @CI
-def test_host_whose_login_fails_is_named_at_once(start):
+@pytest.mark.parametrize("ssh_fault", ["login", "refused"])
+def test_host_whose_login_fails_is_named_at_once(start, ssh_fault):
     cluster, etcdtui, plan = start()
-    user = User().at(step_keys.SCRIPT, StepState.DONE, lambda: switch_on(cluster, [NODE_2], "login"))
+    user = User().at(step_keys.SCRIPT, StepState.DONE, lambda: switch_on(cluster, [NODE_2], ssh_fault))
     finished = etcdtui.run(plan, user)
     assert "masternode2 is on, and may start its old etcd" in list_notices(user)[0]
     assert "masternode2" in finished.message

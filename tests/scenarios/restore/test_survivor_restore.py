@@ -212,6 +212,7 @@ def test_alarm_is_announced_and_the_run_finishes_once_it_is_disarmed(simulate, r
     etcdtui.wait(60)
     plan = etcdtui.plan_quorum_restore()
     assert "the alarm CORRUPT" in plan.warning
+    assert "trust the data of masternode1" in [step.gate.phrase for step in plan.steps]
     etcdtui.complete(plan, User().at("etcd", StepState.DONE, lambda: cluster.etcd.quorum.commit(alarms=())))
 
 

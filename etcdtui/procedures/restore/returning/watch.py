@@ -13,13 +13,14 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from typing import Final
 
-from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed, Unreachable
+from etcdtui.errors import Cancelled, ConnectionRefused, EtcdTuiError, NotAllowed, Unreachable
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import StepContext, WatchReporter
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.off_hosts import shows_host_is_on
 from etcdtui.procedures.restore.returning.first_key import get_watch_runner, pin_first_key
 from etcdtui.procedures.restore.returning.host_data import (
     HostData,
@@ -49,6 +50,7 @@ SLOW_POLL_INTERVAL = 15.0
 # A host that was silent longer ago may have served as the real cluster since, and is only stopped on request.
 MAX_SILENCE_AGE_SECONDS = 60.0
 MAX_UNSEEN_SECONDS = 5.0  # etcd needs longer to start and to elect a leader
+SSHD_START_SECONDS = 10.0  # for which a host that boots may refuse connections
 MAX_STOP_ATTEMPTS = 3  # if it does not end, the process is not the container's
 
 
@@ -94,12 +96,16 @@ class HostWatch:
         except EtcdTuiError as error:
             if pin_first_key(context, report, node, error):
                 return 0.0
-            if isinstance(error, Unreachable) and not error.has_host_answered:
+            if not shows_host_is_on(error):
                 if known and known.has_old_data and not was_just_idle:
                     known = replace(known, has_run=True)
                 self._note_silence(context, report, known)
                 runner.reconnect()  # its back-off would use up the time until etcd starts
                 return POLL_INTERVAL
+            if isinstance(error, ConnectionRefused):
+                runner.reconnect()
+                if context.now() - self.idle_at <= SSHD_START_SECONDS:
+                    return POLL_INTERVAL
             self._note_failed_login(context, report, known, error)
             return POLL_INTERVAL  # the host may be booting, and SSH's own back-off spaces the logins
         record = self._act(context, report, runner, known or ReturnedHost(), data)
@@ -128,7 +134,10 @@ class HostWatch:
     ) -> None:
         if known and known.is_harmless:
             return
-        self._record(report, self._describe_unread(context, known or ReturnedHost(), error.message))
+        record = known or ReturnedHost()
+        if self._find_old_quorum(context, context.view()):
+            record = replace(record, is_running=True, has_run=True, had_quorum=True)
+        self._record(report, self._describe_unread(context, record, error.message))
 
     def _describe_unread(self, context: StepContext, known: ReturnedHost, problem: str) -> ReturnedHost:
         """A member of the restored cluster gets no advice to power it off."""
