@@ -98,7 +98,7 @@ def _try_keys(
 
 def _make_not_ready_error(target: SshTarget, banner: str) -> HostNotReady:
     """sshd closes the connection if PAM denies the account, as pam_nologin does until the host has booted."""
-    text = sanitize(" ".join(banner.split()), 200)
+    text = sanitize(" ".join(banner.split()).strip('"'), 200)  # systemd quotes its own
     quote = f" It says: “{text}”" if text else ""
     return HostNotReady(
         f"{target.name} accepts the key, but does not let {target.user} log in yet.{quote}",
