@@ -23,7 +23,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.rig import nodes
 from tests.rig.administrator import Administrator, PrintedRun
 from tests.rig.driving import is_healthy, monitor_rig, wait_until
-from tests.rig.layout import NODES
+from tests.rig.layout import NODES, PLAN
 from tests.rig.lost_host import wait_for
 from tests.rig.openshift import request_json
 from tests.rig.orders import read_keys_of_three_members, write_key
@@ -32,6 +32,9 @@ from tests.rig.writers import Writer
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 
 SURVIVOR, *OLD_HOSTS = NODES
+# systemd creates /run/nologin at boot, and this unit removes it. The wait begins when sshd listens.
+LATE_LOGINS = "/etc/systemd/system/systemd-user-sessions.service.d/late.conf"
+LATE_LOGINS_UNIT = "[Unit]\nAfter=ssh.service\n[Service]\nExecStartPre=/bin/sleep 5\n"
 
 
 class RunThatStopsAtRefusals(PrintedRun):
@@ -86,6 +89,22 @@ def user(tmp_path, monkeypatch):
         yield administrator
 
 
+@pytest.fixture
+def strangers(user):
+    """This machine has no key of the old hosts, and they refuse logins for 5 s when they boot."""
+    known_hosts = PLAN.known_hosts.read_text()
+    (survivor_line,) = (line for line in known_hosts.splitlines(True) if line.startswith(SURVIVOR.name))
+    PLAN.known_hosts.write_text(survivor_line)
+    for node in OLD_HOSTS:
+        nodes.write_node_file(node, LATE_LOGINS, LATE_LOGINS_UNIT)
+    yield
+    after_run = PLAN.known_hosts.read_text()
+    PLAN.known_hosts.write_text(known_hosts)
+    for node in OLD_HOSTS:
+        node.local_path(LATE_LOGINS).unlink()
+    assert after_run == survivor_line
+
+
 def count_lost_writes(user):
     """Also check that three members have the same keys."""
     wait_for(is_healthy)
@@ -112,12 +131,12 @@ def restore(user, step, state, *, waits_for):
     run = RunThatStopsAtRefusals(user.monitor, plan, journal, {(step, state): switch_on}, Intervals())
     finished = run.run()
     print(finished.ending, finished.message)
-    return plan, finished
+    return plan, finished, [event.message for event in run.events if isinstance(event, Notice)]
 
 
 def test_hosts_that_return_before_the_script_stop_the_run_and_no_write_is_lost(user):
-    plan, finished = restore(
-        user, step_keys.PODS_STOPPED, StepState.DONE, waits_for="The old cluster.*master-1 and master-2"
+    plan, finished, _ = restore(
+        user, step_keys.PODS_STOPPED, StepState.DONE, waits_for="running again on master-1 and master-2"
     )
     assert finished.ending is Ending.STOPPED and "again on master-1 and master-2" in finished.message
     wait_until(lambda: user.list_written(*OLD_HOSTS))
@@ -131,12 +150,24 @@ def test_hosts_that_return_before_the_script_stop_the_run_and_no_write_is_lost(u
     assert count_lost_writes(user) == 0
 
 
-@pytest.mark.parametrize(
-    ("step", "state"),
-    [(step_keys.STOP_RESTORE_POD, StepState.RUNNING), ("redeploy etcd", StepState.RUNNING)],
-    ids=["second outage", "rollout"],
-)
-def test_hosts_that_return_after_the_script_join_and_the_old_cluster_accepts_nothing(user, step, state):
-    _, finished = restore(user, step, state, waits_for="master-1 and master-2.*moved aside")
+def restore_with_return(user, step):
+    _, finished, notices = restore(
+        user, step, StepState.RUNNING, waits_for="master-1 and master-2.*moved aside"
+    )
     assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), finished.message
+    return finished, " ".join(notices)
+
+
+def test_unknown_hosts_that_boot_in_the_second_outage_join_and_the_old_cluster_accepts_nothing(
+    user, strangers
+):
+    finished, notices = restore_with_return(user, step_keys.STOP_RESTORE_POD)
+    for node in OLD_HOSTS:
+        assert re.search(f"{node.name} accepts the key, [^“]*“[^”]*System is booting up", notices)
+    assert "moved aside before etcd could start" in finished.message
+    assert count_lost_writes(user) == 0
+
+
+def test_hosts_that_return_during_the_rollout_join_and_the_old_cluster_accepts_nothing(user):
+    finished, _ = restore_with_return(user, "redeploy etcd")
     assert count_lost_writes(user) == 0 or "The old cluster" in finished.message
