@@ -117,9 +117,9 @@ def add_saved_hosts(configured: Sequence[ClusterConfig]) -> list[ClusterConfig]:
 
     def list_saved_hosts(entry: ClusterConfig) -> Iterator[ConfiguredHost]:
         for name, address in load_saved_inventory(select_configured_cluster(entry, configured)).hosts:
-            yield ConfiguredHost(name, address)
+            yield ConfiguredHost(name, address, layout=entry.layout)
             if "." in name:
-                yield ConfiguredHost(name, name)
+                yield ConfiguredHost(name, name, layout=entry.layout)
 
     return [replace(entry, hosts=entry.hosts or tuple(list_saved_hosts(entry))) for entry in configured]
 

@@ -22,6 +22,7 @@ from etcdtui.config.kube_contexts import find_server, list_former_names, read_co
 from etcdtui.config.user import get_backups_directory
 from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.openshift.paths import Layout
 from etcdtui.stores.factory import BackupsConfig
 
 INSTALLER_CONTEXT = "admin"  # in the kubeconfig of every OpenShift
@@ -142,7 +143,7 @@ def _apply_restrictions(config: ClusterConfig, others: Sequence[ClusterConfig]) 
 def _adopt_entry_name(
     entry: ClusterConfig, config: ClusterConfig, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
-    """Return ``config`` with the name, the colour and the backup locations of its clusters.toml entry.
+    """Return ``config`` with the name, colour, paths and backup locations of its clusters.toml entry.
 
     Flags are how a user bypasses the entry's hosts and SSH options. A timer that runs with flags must not
     prune the entry's directory or stores, so their retention rules are left out.
@@ -152,6 +153,8 @@ def _adopt_entry_name(
         config,
         name=entry.name,
         colour=entry.colour,
+        layout=entry.layout,
+        hosts=tuple(replace(host, layout=_find_layout(entry, host)) for host in config.hosts),
         backups=replace(
             entry.backups,
             directory=config.backups.directory,
@@ -164,6 +167,13 @@ def _adopt_entry_name(
     )
     entry_names = select_configured_cluster(entry, configured).former_names
     return _add_former_names(named, configured, config.name, *entry_names)
+
+
+def _find_layout(entry: ClusterConfig, host: ConfiguredHost) -> Layout:
+    """With other paths, a host's backups and its lock would not be seen."""
+    name = clusters.name_after_host(host)
+    layouts = (listed.layout for listed in entry.hosts if clusters.name_after_host(listed) == name)
+    return next(layouts, entry.layout)
 
 
 def _list_ssh_directories(entry: ClusterConfig) -> tuple[Path, ...]:
@@ -259,11 +269,12 @@ def select_host_of_cluster(
     to log in, and the local backups stay listed.
     """
     config = select_host(target, current.kubeconfig, current.context, configured)
+    if not config.flags_name:  # otherwise it has the paths of its entry
+        hosts = tuple(replace(host, layout=current.layout) for host in config.hosts)
+        config = replace(config, hosts=hosts, layout=current.layout)
     return replace(
         _apply_restrictions(config, [current]),
-        hosts=tuple(replace(host, layout=current.layout) for host in config.hosts),
         ssh=current.ssh,
-        layout=current.layout,
         colour=config.colour or current.colour,
         other_directories=(*config.other_directories, *current.other_directories, current.backups.directory),
     )

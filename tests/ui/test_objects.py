@@ -6,7 +6,7 @@ import threading
 from base64 import b64encode
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +22,7 @@ from etcdtui.ui.messages import ObjectChosen
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.bench.synthetic_snapshot import write_values
 from tests.support.backups.object_encoding import encode_value
+from tests.support.clusters.views import make_healthy_view
 from tests.support.ui import fake_backups
 from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.fake_backups import NEW_STAMP, OLD_STAMP, FakeClusterWithKeys, FakeLiveKeys
@@ -72,6 +73,7 @@ class FakeObjectCluster(FakeClusterWithKeys):
 def cluster(tmp_path: Path) -> FakeObjectCluster:
     """Since the newest backup, shop was deleted, and in bank one secret was changed and one added."""
     view = fake_backups.make_view_with_backups(tmp_path)
+    view = replace(view, hosts=(make_healthy_view().hosts[0], *view.hosts[1:]))  # it had a newer backup
     for stamp, colour in ((OLD_STAMP, "green"), (NEW_STAMP, "[/red]\x1b[2J")):
         bodies = {
             NAMESPACE: make_object("Namespace", NAMESPACE),

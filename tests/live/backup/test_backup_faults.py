@@ -201,8 +201,8 @@ def test_backup_that_hits_a_local_size_limit_can_be_resumed(backup_lab: BackupLa
     again = backup_lab.run_etcdtui("resume", run.id, "--yes")
     assert again.returncode == 0, again.stdout + again.stderr
     assert (
-        "failed " in again.stdout.splitlines()[0]
-        and "at “Copy to this machine”" in again.stdout.splitlines()[0]
+        "failed " in again.stdout.splitlines()[1]
+        and "at “Copy to this machine”" in again.stdout.splitlines()[1]
     )
     backup_lab.assert_identical_copies(stamp)
     with pytest.raises(NotAllowed, match=r"has ended \(done\): "):

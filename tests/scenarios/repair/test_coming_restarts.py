@@ -192,7 +192,7 @@ def test_maintenance_command_prints_a_row_for_each_reason_and_a_code_for_each_bl
     start_node_deletion(cluster, NODE_2)
     monkeypatch.setattr(maintenance, "open_cluster", lambda config: nullcontext((etcdtui.monitor, None)))
     assert maintenance.check_maintenance(etcdtui.monitor.config, node=NODE_1, as_json=False) == 1
-    headline, *rows = capsys.readouterr().out.splitlines()
+    _, headline, *rows = capsys.readouterr().out.splitlines()
     assert headline == f"Do not take {NODE_1} down:" and [row.split()[0] for row in rows] == list("✗→✗→▲→")
     assert maintenance.check_maintenance(etcdtui.monitor.config, node=NODE_1, as_json=True) == 1
     reasons = {

@@ -221,6 +221,7 @@ def test_cluster_selected_by_flags_has_the_configured_stores_and_prunes_only_its
             get_backups_directory(directory),
             keep or RetentionRule(),
         )
+        assert {holder.layout.backups for holder in (config, *config.hosts)} == {"/srv/backups"}
         assert home / "kept" in config.former_directories
         assert config.backups.directory in select_cluster(cluster="live").former_directories
     assert [store.name for store in switch_to("prod").stores] == ["nas"]
@@ -280,7 +281,7 @@ def test_cluster_selected_by_flags_ignores_the_configured_host_settings(home):
     write_clusters_toml(home, CONFIG_WITH_RETENTION.format(home=home))
     save_inventory(get_inventory_path(get_state_directory(), "live"), Inventory((("tunnel", "m1.invalid"),)))
     config = select_cluster(kubeconfig=str(home / "prod"))
-    for option in ("hosts", "discover", "reach", "ssh", "layout"):
+    for option in ("hosts", "discover", "reach", "ssh"):
         assert getattr(config, option) == getattr(unconfigured, option)
     assert make_cluster(config)._watchers._saved_state.load().hosts == (("master-0", "192.0.2.1"),)
     assert switch_to("prod").reach == "ssh"
