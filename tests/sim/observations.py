@@ -133,6 +133,15 @@ def read_host_facts(cluster, host, *, has_host_access):
         ),
         booted_at=host.booted_at,
     )
+    copies = tuple(
+        ManifestCopy(pod, path)
+        for pod, usual_path in MANIFESTS.items()
+        for path in host.files.list_manifests(pod)
+        if path != usual_path
+    )
+    if copies:  # etcd's pod mounts their directory too
+        names = tuple(host.files.list_directory(LAYOUT.manifests))
+        facts = replace(facts, manifests=names, manifest_copies=copies)
     if not has_host_access:
         return etcd_pod.drop_host_only_facts(facts)
     return replace(
@@ -140,12 +149,6 @@ def read_host_facts(cluster, host, *, has_host_access):
         backup_disk=host.disk,
         job_directory_fault="" if host.disk.free else describe_job_directory_fault(f"full {LAYOUT.jobs}"),
         manifests=tuple(host.files.list_directory(LAYOUT.manifests)),
-        manifest_copies=tuple(
-            ManifestCopy(pod, path)
-            for pod, usual_path in MANIFESTS.items()
-            for path in host.files.list_manifests(pod)
-            if path != usual_path
-        ),
         pods_without_resources=tuple(_list_pods_without_resources(host.files)),
         backup_directory=LAYOUT.backups,
         searched_directories=BACKUP_DIRECTORIES,

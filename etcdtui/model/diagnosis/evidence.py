@@ -175,6 +175,15 @@ class Evidence:
         return None if data is None else data.present and data.database_size is not None
 
     @property
+    def lacks_manifest(self) -> bool:
+        """Whether the kubelet is known to have no manifest for etcd, under any name."""
+        own_host, facts = self.probe.own_host, self.host.facts.value if self.host else None
+        has_copy = facts is not None and any(
+            copy.pod == "etcd" for copy in get_seen(facts.manifest_copies, ())
+        )
+        return own_host is not None and own_host.has_manifest is False and not has_copy
+
+    @property
     def restore_pod(self) -> RestorePod | None:
         """The restore pod that the host runs instead of the regular etcd pod, if any."""
         facts = self.row.host.facts.value if self.row.host else None

@@ -71,8 +71,7 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         Cause.UNSTARTED, f"{summary}: {error}" if error else summary, reasons, Confidence.CERTAIN
     )
     platform = evidence.view.platform
-    lacks_pod = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
-    if node and lacks_pod and (obstacle := diagnose_missing_pod(evidence.view, node)):
+    if node and evidence.lacks_manifest and (obstacle := diagnose_missing_pod(evidence.view, node)):
         summary = f"the new member on {node.name} has no pod"
         return Diagnosis(obstacle.cause, summary, reasons, command=obstacle.command or "")
     if node and node == find_member_blocking_joins(evidence.view):

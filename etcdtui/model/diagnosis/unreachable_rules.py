@@ -87,7 +87,7 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
     own_host = evidence.probe.own_host
     if (
         own_host is None
-        or own_host.has_manifest is not False
+        or not evidence.lacks_manifest
         or (evidence.is_container_running and evidence.is_responding)
     ):
         return None

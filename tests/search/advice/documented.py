@@ -43,7 +43,6 @@ def list_steps_with_host_kept():
         "manifest-moved": lambda cluster: _move_manifest(cluster, NODE_3, "etcd", OLD_DATA_DIRECTORY),
         "data-moved": lambda cluster: _move_data(cluster, NODE_3),
         **_list_removal_steps(),
-        **_list_secret_steps(),
         "redeployed": lambda cluster: by_hand.redeploy(cluster, ETCDS),
         "guard-on": _turn_guard_on,
     }
@@ -52,10 +51,9 @@ def list_steps_with_host_kept():
 def list_replacement_steps(platform):
     """The third host is lost, and its successor gets the same name where the user can choose."""
     if platform in ("metal", "agent"):
-        deletions = _list_secret_steps()
-        deletions |= {"host-deleted": delete_old_host, "machine-deleted": _delete_machine_and_wait}
+        deletions = {"host-deleted": delete_old_host, "machine-deleted": _delete_machine_and_wait}
     else:
-        deletions = {"node-deleted": delete_old_node, **_list_secret_steps()}
+        deletions = {"node-deleted": delete_old_node}
         if platform != "none":
             deletions["machine-deleted"] = delete_old_machine
     return {
@@ -63,7 +61,6 @@ def list_replacement_steps(platform):
         **_list_removal_steps(),
         **deletions,
         **list_successor_steps(platform, 3),
-        "guard-on": _turn_guard_on,
         "joined": _wait_for_all_voters,
     }
 
@@ -111,13 +108,24 @@ def list_successor_steps(platform, number):
 
 
 def _list_removal_steps():
-    return {"member-removed": remove_old_member, "guard-off": _turn_guard_off}
+    return {
+        "member-removed": remove_old_member,
+        "guard-off": _turn_guard_off,
+        "secrets-deleted": _delete_secrets,
+    }
 
 
-def _list_secret_steps():
-    *first_kinds, last_kind = CERTIFICATE_KINDS
-    steps = {f"{kind}-secret-deleted": partial(_delete_secret, kind=kind) for kind in first_kinds}
-    return steps | {"secrets-deleted": partial(_delete_secret, kind=last_kind)}
+def list_further_stops(platform):
+    """Return the steps up to further stopping places. Recorded seeds depend on the lists above."""
+    kept, lost = list(list_steps_with_host_kept().values()), list(list_replacement_steps(platform).values())
+    starts = {"kept": kept[: kept.index(_delete_secrets)], "lost": lost[: lost.index(_delete_secrets)]}
+    stops = {"lost-guard-on": [*lost[:-1], _turn_guard_on]}
+    if delete_old_node in lost:  # the documents delete it before the secrets
+        starts["lost"] = stops["lost-node-deleted"] = [*starts["lost"], delete_old_node]
+    for name, steps in starts.items():
+        for count in range(1, len(CERTIFICATE_KINDS)):
+            stops[f"{name}-secret-{count}-deleted"] = [*steps, partial(_delete_secrets, count=count)]
+    return stops
 
 
 def _list_stop_steps(number):
@@ -333,9 +341,10 @@ def _turn_guard_on(cluster):
     cluster.set_quorum_guard(off=False)
 
 
-def _delete_secret(cluster, kind):
-    if cluster.store.find(SECRETS, name := f"etcd-{kind}-{NODE_3}"):
-        cluster.store.delete(SECRETS, name)
+def _delete_secrets(cluster, count=None):
+    for kind in list(CERTIFICATE_KINDS)[:count]:
+        if cluster.store.find(SECRETS, name := f"etcd-{kind}-{NODE_3}"):
+            cluster.store.delete(SECRETS, name)
 
 
 def _approve_next_request(cluster):

@@ -104,6 +104,7 @@ def _generate_replacement_states():
             "host-kept": _abandon_after_each_step(documented.list_steps_with_host_kept()),
             "host-lost": _abandon_after_each_step(documented.list_replacement_steps(platform)),
             "exchange": _abandon_after_each_step(documented.list_exchange_steps(platform)),
+            "further": documented.list_further_stops(platform).items(),
             "half-done": half_done.list_half_done_states(platform).items(),
         }
         for procedure, points in procedures.items():

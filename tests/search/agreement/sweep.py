@@ -22,7 +22,8 @@ from tests.sim.cron_backups import take_cron_backup
 
 HEALTHY_STATE = "no-backup/healthy"
 UNSEARCHED_DIRECTORY = "/root/kept"
-_RESTORES_BY_HAND = re.compile(r"abandoned/(etcd-)?(restore|rollback)/")  # they need a plain backup on a host
+# They need a plain backup on a host.
+_RESTORES_BY_HAND = re.compile(r"abandoned/((etcd-)?(restore|rollback)|restore-set|without-scripts)/")
 
 
 @dataclass(frozen=True)
