@@ -71,7 +71,13 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         Cause.UNSTARTED, f"{summary}: {error}" if error else summary, reasons, Confidence.CERTAIN
     )
     platform = evidence.view.platform
-    if node and evidence.lacks_manifest and (obstacle := diagnose_missing_pod(evidence.view, node)):
+    has_facts = evidence.host is not None and evidence.host.facts.value is not None  # they show a renamed one
+    if (
+        node
+        and has_facts
+        and evidence.lacks_manifest
+        and (obstacle := diagnose_missing_pod(evidence.view, node))
+    ):
         summary = f"the new member on {node.name} has no pod"
         return Diagnosis(obstacle.cause, summary, reasons, command=obstacle.command or "")
     if node and node == find_member_blocking_joins(evidence.view):
