@@ -63,7 +63,8 @@ class _QuorumWatch:
     def poll(self, context: StepContext, report: WatchReporter) -> float:
         if not context.get_step_history("state").is_settled:
             return POLL_INTERVAL
-        if self.expects_outage:
+        is_removed = not self.decision.has_member or context.get_step_history("remove").is_settled
+        if self.expects_outage and is_removed:  # an earlier loss of quorum is a new fault
             is_down = assess_cluster(context.view()).health.level is HealthLevel.NO_QUORUM
             report.record(_OUTAGE, {"is_down": is_down})
         previous, self.learner = self.learner, _find_ready_learner(self.decision, context.view())
