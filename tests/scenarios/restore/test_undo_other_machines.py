@@ -77,7 +77,10 @@ def test_restore_of_a_colleague_is_undone_once(simulate):
     etcdtui.complete(plan_undo(etcdtui, etcdtui.operations.find_restore_to_undo()))
     assert KEY in cluster.state.keys
     assert dict(get_gate(etcdtui).facts)["Restore"] == "started 3 d ago by ann@desk"
-    assert {get_refusal(colleague, restore).code for restore in (first, second)} == {Refusal.NOTHING_TO_DO}
+    assert get_refusal(colleague, second).code is Refusal.NOTHING_TO_DO
+    further_back = plan_undo(colleague, first)
+    assert further_back.warning.startswith("The last restore was already undone")
+    assert "go further back" in [step.gate.phrase for step in further_back.steps]
     assert "restored again" in colleague.run(outdated_plan).message
     assert len(cluster.list_changes("cluster-restore.sh")) == 3
 

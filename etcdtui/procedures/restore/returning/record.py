@@ -128,7 +128,7 @@ def _list_old_members(decision: RestoreTargets, records: Records) -> Records:
     """Return the hosts on which etcd has run or may have, if they were enough for a quorum."""
     started = {node: record for node, record in records.items() if record.has_run or record.problem}
     voters = min((record.voters for record in started.values() if record.voters), default=0)
-    could_serve = 2 * len(started) > (voters or 1 + len(decision.others))
+    could_serve = 2 * len(started) > (voters or decision.cluster_size)
     return started if could_serve or any(record.had_quorum for record in started.values()) else {}
 
 

@@ -31,6 +31,7 @@ from etcdtui.procedures.engine.procedure import (
     plan_deletion_by_uid,
 )
 from etcdtui.procedures.engine.retry import RETRY_INTERVAL, retry_while_unreachable
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT
 from etcdtui.procedures.static_pods import PodTarget, list_kubelet_changes, start_kubelets
@@ -69,11 +70,11 @@ def _replace_former_nodes(context: StepContext, report: Reporter, decision: Rest
         )
 
     nodes, deadline = fetch_nodes(), context.now() + SILENCE_TIMEOUT
-    while any(node.ready for node in _list_hostless(decision, nodes)) and context.now() < deadline:
+    while any(node.ready for node in _list_hostless(context, decision, nodes)) and context.now() < deadline:
         if report.cancelled.wait(RETRY_INTERVAL):
             raise Cancelled("Stopped while waiting for the nodes.")
         nodes = fetch_nodes()
-    hostless = _list_hostless(decision, nodes)
+    hostless = _list_hostless(context, decision, nodes)
     former = [node for node in hostless if not node.ready]
     former += retry_while_unreachable(report, lambda: _list_former_namesakes(context, decision, nodes))
     deletions = [plan_deletion_by_uid(f"{NODES_PATH}/{node.name}", node.uid) for node in former]
@@ -97,14 +98,20 @@ def _replace_former_nodes(context: StepContext, report: Reporter, decision: Rest
     return CheckResult(True, result.reason, {**result.facts, **facts})
 
 
-def _list_hostless(decision: RestoreTargets, nodes: Sequence[NodeFacts]) -> list[NodeFacts]:
+def _list_hostless(
+    context: StepContext, decision: RestoreTargets, nodes: Sequence[NodeFacts]
+) -> list[NodeFacts]:
     """The name of a host that is off may be a guess, so its address counts too."""
+    # While the run was interrupted, a new host may have registered.
+    restored_at = context.get_step_history(step_keys.SCRIPT).reached_at or context.now()
     hosts = (*decision.stopped_nodes, *decision.missing_nodes)
     off_addresses = {urlsplit(host.client_url).hostname for host in decision.missing_nodes}
     return [
         node
         for node in nodes
-        if node.address not in off_addresses and not any(_is_of(node, host) for host in hosts)
+        if node.created_at < restored_at
+        and node.address not in off_addresses
+        and not any(_is_of(node, host) for host in hosts)
     ]
 
 
