@@ -70,24 +70,27 @@ def test_warning_names_the_unrelated_pod_that_the_restore_script_waits_for(host,
     ],
     ids=["backup", "quorum"],
 )
-def test_plan_warns_about_an_unrelated_etcd_container_on_the_recovery_host(survey, make_plan):
+def test_plan_needs_a_phrase_for_an_unrelated_etcd_container_on_the_recovery_host(survey, make_plan):
     name = make_plan(survey()).decision.recovery.host
     containers = (
         RunningContainer("etcd", "openshift-etcd", "etcd-master-0"),
         RunningContainer("kube-apiserver", "hosted", "kube-apiserver-0"),  # these scripts do not wait for it
     )
-    usual_warning = make_plan(survey()).warning
-    assert make_plan(add_containers(survey(), name, containers)).warning == usual_warning
+    assert "hosted/" not in join_risks(make_plan(add_containers(survey(), name, containers), host=name))
 
     containers += tuple(RunningContainer(each, "hosted", "etcd-0") for each in ("etcd", "etcd-metrics"))
-    warning = make_plan(add_containers(survey(), name, containers)).warning
-    assert warning.count(f"hosted/etcd-0 on {name}") == 1 and warning.endswith(usual_warning)
+    plan = make_plan(add_containers(survey(), name, containers), host=name)
+    assert join_risks(plan).count(f"hosted/etcd-0 on {name}") == 1
 
 
-def test_plan_for_4_17_or_older_warns_about_unrelated_pods_only_on_the_recovery_host(host):
+def join_risks(plan):
+    return " ".join(step.gate.prompt for step in plan.steps if step.gate.phrase)
+
+
+def test_plan_for_4_17_or_older_asks_about_unrelated_pods_only_on_the_recovery_host(host):
     """No OpenShift script runs on the other hosts."""
     host.start("hosted", "kube-apiserver-0", "kube-apiserver")
     report = parse_report(host.run(build_report_script(host.layout, "masternode1", "")))
     survey = add_containers(make_restore_survey(make_backup_copy()), "masternode1", report.containers)
-    assert "hosted/kube-apiserver-0" in make_restore_plan(survey, host="masternode1").warning
-    assert "hosted/" not in make_restore_plan(survey, host="masternode3").warning
+    assert "hosted/kube-apiserver-0" in join_risks(make_restore_plan(survey, host="masternode1"))
+    assert "hosted/" not in join_risks(make_restore_plan(survey, host="masternode3"))

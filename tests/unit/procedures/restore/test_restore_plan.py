@@ -345,8 +345,8 @@ def test_host_without_a_known_client_url_is_refused() -> None:
         ("4.4.9", "4.16.3", True),
         ("", "4.16.3", True),
         ("", "", True),
-        ("", "4.9.1", False),
-        ("4.9.1", "", False),
+        ("", "4.7.1", False),
+        ("4.7.1", "", False),
     ],
 )
 def test_quorum_guard_is_turned_off_unless_the_release_is_known_to_predate_it(
