@@ -39,16 +39,9 @@ class LocalRunner:
         one that is killed. Also raises UnexpectedOutput if the output exceeds ``limit`` bytes.
         """
         deadline = time.monotonic() + timeout
-        command: Sequence[str] = argv
-        sudo, _ = command_wrapping.split_sudo_prefix(argv)
-        if sudo:
-            # Only a process inside sudo can kill what sudo started. sudo also prints messages of its own.
-            command = command_wrapping.wrap_with_markers(
-                command_wrapping.wrap_with_timeout(argv, timeout, _has_gnu_timeout())
-            )
         capture = OutputCapture(self.host, tuple(argv), limit)
         unsent = memoryview(stdin)
-        with self._start_process(command) as process:
+        with self._start_limited(argv, timeout) as process:
             timeout_error = make_timeout_error(self.host, argv, timeout)
             unsent = process.write_input(unsent)
             if not unsent:
@@ -88,6 +81,14 @@ class LocalRunner:
             running = list(self._running)
         for process in running:
             process.close()
+
+    def _start_limited(self, argv: Sequence[str], timeout: float) -> LocalProcess:
+        sudo, _ = command_wrapping.split_sudo_prefix(argv)
+        if not sudo:
+            return self._start_process(argv)
+        # Only a process inside sudo can kill what sudo started. sudo also prints messages of its own.
+        limited_argv = command_wrapping.wrap_with_timeout(argv, timeout, _has_gnu_timeout())
+        return self._start_process(command_wrapping.wrap_with_markers(limited_argv))
 
     def _start_process(self, argv: Sequence[str]) -> LocalProcess:
         """Start a process and track it for ``close``. Raises Unreachable if it cannot be started."""

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import selectors
 import signal
 import subprocess
+import termios
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
@@ -76,6 +78,11 @@ class LocalProcess:
         """Wait until the process accepts input again. Return False at the deadline."""
         with self._write_lock:
             return self.stopped or self.input_closed or self._select((), (self._stdin_fd,), deadline)
+
+    def has_unread_output(self) -> bool:
+        """Return whether ``read_output`` has bytes to return, which it does not at the end of file."""
+        with self._read_lock:
+            return any(any(fcntl.ioctl(fd, termios.FIONREAD, bytes(4))) for fd in self._open_output_fds)
 
     def read_output(self) -> tuple[bytes, bytes]:
         """Return new bytes of standard output and standard error, without blocking."""

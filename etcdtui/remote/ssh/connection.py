@@ -30,12 +30,10 @@ from etcdtui.errors import (
 from etcdtui.parallel import BackgroundCall, Failure, Timeout
 from etcdtui.remote.ssh import public_key_auth
 from etcdtui.remote.ssh.config import SshTarget
-from etcdtui.remote.ssh.control_socket import SharedTransport
 from etcdtui.remote.ssh.host_key import HostKeyCheck
 from etcdtui.remote.ssh.keywords import explain_ignored_keywords
 from etcdtui.remote.ssh.paramiko_internals import PatchedTransport
 from etcdtui.remote.ssh.proxy_command import ProxyCommand
-from etcdtui.remote.ssh.shared_login import attach_to_ssh, get_socket_path, suggest_shared_login
 from etcdtui.remote.ssh.ssh_socket import SshSocket
 from etcdtui.remote.watchdog import Watchdog
 from etcdtui.text import describe_exception
@@ -55,7 +53,7 @@ _FAMILIES = {"inet": (socket.AF_INET,), "inet6": (socket.AF_INET6,)}
 _WATCHDOG = Watchdog()
 
 
-class _NoCommonAlgorithm(Unreachable):
+class NoCommonAlgorithm(Unreachable):
     """ssh knows more algorithms than paramiko."""
 
 
@@ -90,11 +88,6 @@ class SshConnection:
     _close_lock: threading.Lock = field(default_factory=threading.Lock)
 
     @property
-    def is_shared(self) -> bool:
-        """Whether ssh has made the login and holds the connection."""
-        return isinstance(self.transport, SharedTransport)
-
-    @property
     def is_alive(self) -> bool:
         return self.transport.is_active() and not self.retired
 
@@ -126,42 +119,11 @@ class SshConnection:
 def open_connection(
     target: SshTarget, timeouts: ConnectTimeouts, on_phase: Callable[[str], None]
 ) -> SshConnection:
-    """Share the connection that the user has opened for etcdtui, or else log in to ``target``.
+    """Connect to ``target``, checking the host key and logging in at every hop.
 
-    A connection of ssh_config's ControlPath is the last resort, because its few sessions are the user's.
     ``on_phase`` receives the words that complete "waiting for".
     Raises Unreachable and its subclasses, AuthFailed, HostKeyUnknown or HostKeyChanged.
     """
-    if shared := _share_connection(str(get_socket_path(target)), target, timeouts, on_phase):
-        return shared
-    try:
-        return _log_in(target, timeouts, on_phase)
-    except HostNotReady:  # ssh would be refused too
-        raise
-    except (AuthFailed, Unreachable) as error:
-        has_proxy_command = any(hop.proxy_command for hop in (*target.jumps, target))  # which may prompt
-        is_explained = explain_ignored_keywords(target.ignored_keywords, error)
-        if isinstance(error, AuthFailed | _NoCommonAlgorithm) or has_proxy_command or is_explained:
-            if shared := _share_connection(target.control_path, target, timeouts, on_phase):
-                return shared
-            error.hint = Advice(error.hint, suggest_shared_login(target))
-        raise
-
-
-def _share_connection(
-    path: str, target: SshTarget, timeouts: ConnectTimeouts, on_phase: Callable[[str], None]
-) -> SshConnection | None:
-    timeouts = timeouts.with_connect_timeout(target.connect_timeout)
-    on_phase(f"the connection that ssh holds to {target.name}")
-    transport = attach_to_ssh(path, timeouts.tcp)
-    if transport is None:
-        return None
-    transport.channel_timeout = timeouts.channel
-    return SshConnection(transport, [])
-
-
-def _log_in(target: SshTarget, timeouts: ConnectTimeouts, on_phase: Callable[[str], None]) -> SshConnection:
-    """Check the host key and log in at every hop."""
     closers: list[Callable[[], None]] = []
     hop, has_host_answered = target, False
     try:
@@ -382,7 +344,7 @@ def _start_transport(
         transport.start_client(timeout=timeouts.banner + transport.handshake_timeout + 1)
         key = transport.get_remote_server_key()
     except IncompatiblePeer as exc:
-        raise _NoCommonAlgorithm(
+        raise NoCommonAlgorithm(
             f"{hop.name} offers no SSH algorithms that etcdtui supports: {describe_exception(exc)}."
         ) from exc
     except (paramiko.SSHException, EOFError, OSError) as exc:

@@ -1,4 +1,4 @@
-"""The uses of paramiko's private API, besides ``control_socket``. Check them before upgrading paramiko."""
+"""Every use of paramiko's private API, each with its reason. Check them before upgrading paramiko."""
 
 from __future__ import annotations
 

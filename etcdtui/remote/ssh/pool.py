@@ -127,7 +127,6 @@ class ConnectionPool:
                 transfer_count = exclusive + sum(other.capacity == 1 for other in self._connections)
                 connection_limit += min(transfer_count, MAX_TRANSFER_CONNECTIONS)
                 is_pool_full = len(self._connections) + self._attempt_count >= connection_limit
-                is_pool_full |= any(other.is_shared and other.is_alive for other in self._connections)
                 can_add_connection = self._attempt_count > 0 or (not is_pool_full and now >= self._retry_at)
                 plain = [other for other in self._connections if not other.is_for_polls]
                 has_unused = any(other.is_alive and not other.open_channels for other in plain)
@@ -138,7 +137,7 @@ class ConnectionPool:
                     )
                     if connection.is_alive and connection.open_channels < channel_limit:
                         connection.open_channels += 1
-                        if exclusive and connection.open_channels == 1 and not connection.is_shared:
+                        if exclusive and connection.open_channels == 1:
                             connection.capacity = 1  # keeps other channels off it until ``release``
                         return connection
                 has_live_connection = any(connection.is_alive for connection in self._connections)

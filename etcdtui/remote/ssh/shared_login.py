@@ -4,26 +4,20 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import logging
 import os
 import shlex
 import shutil
 import socket
 from pathlib import Path
 
-import paramiko
-
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.config.user import get_state_directory
 from etcdtui.remote.ssh.config import SshTarget
-from etcdtui.remote.ssh.control_socket import SharedTransport
 
 # macOS allows 103 bytes, and ssh first listens under a name that is 17 bytes longer.
 _MAX_SOCKET_PATH_BYTES = 86
 # ssh leaves an hour after its last use, or when the host has been silent for 45 s.
 _MASTER_OPTIONS = ("-fNM", "-oControlPersist=1h", "-oServerAliveInterval=15")
-
-log = logging.getLogger(__name__)
 
 
 def get_socket_path(target: SshTarget) -> Path:
@@ -52,29 +46,3 @@ def suggest_shared_login(target: SshTarget) -> str:
         "If ssh can log in, let it open a connection for etcdtui, and try again:",
         ShellCommand(shlex.join(argv)),
     )
-
-
-def attach_to_ssh(path: str, timeout: float) -> SharedTransport | None:
-    """Return a transport over the connection at ``path``, or None if there is none or its host is silent."""
-    sock = socket.socket(socket.AF_UNIX)
-    transport = None
-    try:
-        if os.stat(path).st_uid != os.getuid():
-            raise PermissionError("it belongs to another user")
-        sock.settimeout(timeout)
-        sock.connect(path)
-        transport = SharedTransport(sock)
-        transport.start_client(timeout=timeout)
-        if transport.clear_to_send.is_set():
-            # ssh keeps its socket for a while after the host is gone. A refusal is an answer too.
-            with contextlib.suppress(paramiko.ChannelException):
-                transport.open_session(timeout=timeout).close()
-            return transport
-    except FileNotFoundError:
-        pass
-    except (OSError, EOFError, paramiko.SSHException) as exc:
-        log.info("the connection of ssh at %s is not used: %s", path, exc)
-    if transport is not None:
-        transport.close()
-    sock.close()
-    return None

@@ -5,11 +5,10 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import replace
 
-from etcdtui.advice_text import Advice, list_commands
-from etcdtui.errors import TimedOut, Unreachable
+from etcdtui.advice_text import Advice
+from etcdtui.errors import AuthFailed, EtcdTuiError, HostNotReady, TimedOut, Unreachable
 from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.remote import command_wrapping
 from etcdtui.remote.output_capture import (
@@ -18,19 +17,28 @@ from etcdtui.remote.output_capture import (
     OutputCapture,
     make_timeout_error,
 )
-from etcdtui.remote.runner import CommandResult
+from etcdtui.remote.runner import CommandResult, Stream
 from etcdtui.remote.ssh.command_channel import SessionRefused, SshCommand, SshStream, StaleConnection
 from etcdtui.remote.ssh.config import SshTarget
-from etcdtui.remote.ssh.connection import ConnectTimeouts, SshConnection, open_connection
+from etcdtui.remote.ssh.connection import ConnectTimeouts, NoCommonAlgorithm, SshConnection, open_connection
+from etcdtui.remote.ssh.keywords import explain_ignored_keywords
 from etcdtui.remote.ssh.login_shell import format_command
 from etcdtui.remote.ssh.pool import ConnectionPool, LoginPause
 from etcdtui.remote.ssh.shared_login import get_socket_path, suggest_shared_login
+from etcdtui.remote.ssh.shared_runner import SharedRunner
 
 MAX_START_ATTEMPTS = 8
 SESSION_RELEASE_SECONDS = 0.05  # sshd still counts a session for a moment after it was closed
 RUN_WINDOW_BYTES = 2 * 1024 * 1024
 STREAM_WINDOW_BYTES = 8 * 1024 * 1024
 """The window size per channel. 8 MiB is enough for a backup at 20 ms latency, and more costs sshd CPU."""
+
+
+class _UseSharedLogin(Exception):
+    """Nothing was run, and ``runner`` has a connection."""
+
+    def __init__(self, runner: SharedRunner) -> None:
+        self.runner = runner
 
 
 class SshRunner:
@@ -57,8 +65,9 @@ class SshRunner:
         self._compresses_polls = compresses_polls and target.compression is None
         self._poll_connection: SshConnection | None = None
         self._poll_login_lock = threading.Lock()
-        self._socket_path = get_socket_path(target)
-        self._socket_time = 0
+        self._shared = SharedRunner(target.name, str(get_socket_path(target)))
+        self._borrowed = SharedRunner(target.name, target.control_path)
+        self._is_borrowing = False
 
     @property
     def host(self) -> str:
@@ -103,23 +112,31 @@ class SshRunner:
             limited_argv = command_wrapping.wrap_with_timeout(argv, timeout, has_timeout)
             return format_command(command_wrapping.wrap_with_markers(limited_argv))
 
-        ssh_command, connection, deadline = self._start_command(build_command, deadline, RUN_WINDOW_BYTES)
+        try:
+            ssh_command, connection, deadline = self._start_command(build_command, deadline, RUN_WINDOW_BYTES)
+        except _UseSharedLogin as shared:
+            return shared.runner.run(argv, timeout=timeout, stdin=stdin, limit=limit)
         try:
             return _run_to_completion(ssh_command, tuple(argv), stdin, deadline, timeout, limit)
         finally:
             ssh_command.close()
             self._pool.release(connection)
 
-    def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> SshStream:
+    def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
         command = format_command(command_wrapping.wrap_with_markers(argv))
-        ssh_command, connection, _ = self._start_command(
-            lambda: command, time.monotonic() + timeout, STREAM_WINDOW_BYTES, exclusive=bulk
-        )
+        try:
+            ssh_command, connection, _ = self._start_command(
+                lambda: command, time.monotonic() + timeout, STREAM_WINDOW_BYTES, exclusive=bulk
+            )
+        except _UseSharedLogin as shared:
+            return shared.runner.stream(argv, timeout=timeout)
         return SshStream(ssh_command, lambda: self._pool.release(connection))
 
     def close(self) -> None:
         for runner in (self, *self._pinned.values()):
             runner._pool.close()
+            runner._shared.close()
+            runner._borrowed.close()
 
     def _start_command(
         self, build_command: Callable[[], str], deadline: float, window: int, *, exclusive: bool = False
@@ -128,7 +145,6 @@ class SshRunner:
 
         Return both, and the deadline, which a slow login postpones.
         """
-        self._reconnect_after_login_with_ssh()
         refusal: Exception | None = None
         # Only a command that certainly did not reach the host is retried.
         for _ in range(MAX_START_ATTEMPTS):
@@ -139,10 +155,7 @@ class SshRunner:
                 ssh_command = _start_with_retry(connection, self.host, build_command(), deadline, window)
                 return ssh_command, connection, deadline
             except SessionRefused as exc:
-                if connection.is_shared:  # others use its sessions too, so this reveals no lasting limit
-                    self._pool.release(connection)
-                else:
-                    self._pool.release_after_refusal(connection)
+                self._pool.release_after_refusal(connection)
                 refusal = exc
             except StaleConnection as exc:
                 self._pool.release(connection)
@@ -156,22 +169,35 @@ class SshRunner:
         ) from refusal
 
     def _acquire(self, deadline: float, *, exclusive: bool) -> SshConnection:
+        """Return one of etcdtui's own connections. Raises _UseSharedLogin if one of ssh must serve instead.
+
+        That of ssh_config's ControlPath is the last resort, because its few sessions are the user's.
+        """
+        if self._shared.is_open():
+            raise _UseSharedLogin(self._shared)
+        if self._is_borrowing and self._borrowed.is_open():
+            raise _UseSharedLogin(self._borrowed)
+        self._is_borrowing = False
         try:
             return self._pool.acquire(deadline, exclusive=exclusive)
-        except TimedOut as error:
-            # The caller may give up before a ProxyCommand does that waits for its user.
-            has_worked = self._has_gnu_timeout is not None
-            if self.target.proxy_command and not has_worked and not list_commands(error.hint):
-                error.hint = Advice(error.hint, suggest_shared_login(self.target))
+        except EtcdTuiError as error:
+            if self._may_ssh_succeed(error):
+                if self._borrowed.is_open():
+                    self._is_borrowing = True
+                    raise _UseSharedLogin(self._borrowed) from error
+                if (step := suggest_shared_login(self.target)) not in error.hint:  # the pool repeats errors
+                    error.hint = Advice(error.hint, step)
             raise
 
-    def _reconnect_after_login_with_ssh(self) -> None:
-        """End the pause after a refused login as soon as the user has opened a connection."""
-        with suppress(OSError):
-            created = self._socket_path.stat().st_mtime_ns
-            if created != self._socket_time:
-                self._socket_time = created
-                self.reconnect()
+    def _may_ssh_succeed(self, error: EtcdTuiError) -> bool:
+        if isinstance(error, AuthFailed | NoCommonAlgorithm):
+            return not isinstance(error, HostNotReady)
+        has_worked = self._has_gnu_timeout is not None
+        if not isinstance(error, Unreachable) or (has_worked and isinstance(error, TimedOut)):
+            return False
+        # A ProxyCommand may want to ask its user something.
+        has_proxy_command = any(hop.proxy_command for hop in (*self.target.jumps, self.target))
+        return has_proxy_command or bool(explain_ignored_keywords(self.ignored_keywords, error))
 
     def _log_in(self, on_phase: Callable[[str], None]) -> SshConnection:
         is_missing = self._compresses_polls and not (self._poll_connection and self._poll_connection.is_alive)

@@ -20,7 +20,7 @@ from etcdtui.advice_text import find_runnable_command
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import EtcdTuiError, HostKeyChanged, Unreachable
 from etcdtui.remote.ssh.config import SshTarget, resolve_target
-from etcdtui.remote.ssh.connection import ConnectTimeouts, open_connection
+from etcdtui.remote.ssh.connection import ConnectTimeouts
 from etcdtui.remote.ssh.shared_login import get_socket_path
 from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.live.access.ssh_setups import LASTING_COMMANDS, Site, change_host_key
@@ -194,6 +194,17 @@ def test_connection_of_ssh_outlives_an_etcdtui_that_exits_while_busy(make_site):
     assert works(open_runner(site, target))
 
 
+def test_connection_of_ssh_outlives_a_refused_session_and_reports_exit_codes(make_site):
+    site = make_site(f"{ONLY_CHACHA}\nMaxSessions 1")
+    runner = open_runner(site, site.server.target())
+    follow_step(site, runner)
+    with closing(runner.stream(("cat",), timeout=WAIT_TIMEOUT)), pytest.raises(Unreachable):
+        runner.run(("true",), timeout=0.5)
+    runner.close()
+    result = open_runner(site, runner.target).run(("sh", "-c", "echo a >&2; exit 255"), timeout=WAIT_TIMEOUT)
+    assert (result.status, result.stderr) == (255, b"a\n")
+
+
 def test_step_works_again_after_ssh_was_killed(make_site):
     site = make_site(ONLY_CHACHA)
     target = site.server.target()
@@ -212,8 +223,8 @@ def test_connection_to_a_silent_host_is_not_taken_for_a_login(make_site):
     target = site.server.target()
     follow_step(site, open_runner(site, target))
     site.server.signal(signal.SIGSTOP, site.server.pid, *site.server.sessions())
-    with pytest.raises(Unreachable, match="no SSH greeting"):
-        open_connection(target, ConnectTimeouts(0.3, 0.3, 0.3, 0.3), lambda _: None)
+    with pytest.raises(Unreachable, match="does not answer"):
+        open_runner(site, target).run(("true",), timeout=0.3)
 
 
 def test_control_path_is_used_only_if_the_login_fails_for_another_reason_than_the_host_key(make_site):
