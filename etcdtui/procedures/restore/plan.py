@@ -296,8 +296,11 @@ def require_restore_possible(view: ClusterView, pacemaker: bool) -> None:
     if ssh_problem:  # a host would become unreachable once its API server stops
         raise NotAllowed(
             ssh_problem,
-            "Make SSH as core work for every control plane host, or plan the restore on a machine where "
-            "it does. You can copy a local backup there, since it is just two files.",
+            Advice(
+                "Plan the restore on a machine where SSH works, and copy a local backup's two files there. "
+                "Or see what SSH needs here:",
+                view.hints.format_cli_command("doctor"),
+            ),
             code=Refusal.NEEDS_SSH,
         )
 

@@ -218,13 +218,15 @@ def test_step_works_again_after_ssh_was_killed(make_site):
     assert works(runner)
 
 
-def test_connection_to_a_silent_host_is_not_taken_for_a_login(make_site):
+def test_silent_host_is_reported_and_the_connection_outlives_the_abandoned_command(make_site):
     site = make_site(ONLY_CHACHA)
     target = site.server.target()
     follow_step(site, open_runner(site, target))
     site.server.signal(signal.SIGSTOP, site.server.pid, *site.server.sessions())
     with pytest.raises(Unreachable, match="does not answer"):
         open_runner(site, target).run(("true",), timeout=0.3)
+    site.server.signal(signal.SIGCONT, site.server.pid, *site.server.sessions())
+    assert works(open_runner(site, target))
 
 
 def test_control_path_is_used_only_if_the_login_fails_for_another_reason_than_the_host_key(make_site):
