@@ -15,6 +15,7 @@ import pytest
 
 from etcdtui.cli import main
 from etcdtui.cli.backup import automatic_fetch
+from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import NeedsFetch, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
@@ -76,7 +77,7 @@ def test_fetch_of_a_truncated_packed_backup_leaves_no_files(start):
 @pytest.mark.parametrize("command", ["verify", "rehearse", "extract", "space"])
 def test_command_fetches_a_stamp_that_this_machine_lacks(command, monkeypatch):
     operations = Mock(**{"plan.side_effect": NotAllowed("Not found.", code=Refusal.NO_BACKUP)})
-    monkeypatch.setattr(automatic_fetch, "load_cluster_config", Mock())
+    monkeypatch.setattr(automatic_fetch, "find_cluster_config", lambda _: ClusterConfig("prod"))
     monkeypatch.setattr(automatic_fetch, "open_cluster", lambda _: nullcontext((Mock(), operations)))
     assert main.main([command, "2026-01-01_000000"]) == 64
     operations.plan.assert_called_once_with(FetchRequest("2026-01-01_000000"))
@@ -169,7 +170,7 @@ def test_damaged_remote_backup_gives_the_usual_failed_result(start, damage, monk
         files[path] = replace(files[path], content=files[path].content[:-32] + digest)
         etcdtui.wait(120)
     session = nullcontext((etcdtui.monitor, Mock(plan=etcdtui.plan)))
-    monkeypatch.setattr(automatic_fetch, "load_cluster_config", Mock())
+    monkeypatch.setattr(automatic_fetch, "find_cluster_config", lambda _: etcdtui.monitor.config)
     monkeypatch.setattr(automatic_fetch, "open_cluster", lambda _: session)
     monkeypatch.setattr("etcdtui.cli.runs.headless.Console", lambda plan, **_: plan)
     monkeypatch.setattr("etcdtui.cli.runs.headless.run_headless", lambda plan, _: etcdtui.run(plan))

@@ -14,12 +14,19 @@ from etcdtui.cli.backup.rehearse import EXIT_INTERRUPTED
 from etcdtui.errors import Cancelled
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.verification import Check, CheckOutcome
+from etcdtui.monitoring import first_view
 from etcdtui.procedures.backup import manifests, rehearsal
 from etcdtui.procedures.backup.rehearsal import RehearsalResult
 from tests.support.backups.local_backups import write_local_copy
 from tests.support.recorded_output import RECORDED_VERSIONS
 
 STAMP, LATER = "2026-11-23_020000", "2026-11-24_020000"
+
+
+@pytest.fixture(autouse=True)
+def without_waiting_for_hosts(monkeypatch):
+    """The clusters here have none."""
+    monkeypatch.setattr(first_view, "wait_before_deciding", lambda cluster: None)
 
 
 def write_local_backup(root: Path, stamp: str, **changes: object) -> Path:
