@@ -189,7 +189,9 @@ def do_manual_task(world, run, step_key):
 def follow_registration_hint(world, run, message):
     """Register a new host in the way that an overdue step describes. Return whether there was one."""
     cluster = world.cluster
-    if not cluster.api.is_up or not re.search(r"(?s)restart its kubelet|needs a restart.*oc delete node", message):
+    if not cluster.api.is_up or not re.search(
+        r"(?s)restart its kubelet|needs a restart.*oc delete node", message
+    ):
         return False
     for host in truth.list_live_hosts(cluster):
         if host.etcd is None and host.kubelet_certificates and not cluster.nodes.is_registered(host):

@@ -6,7 +6,7 @@ Only these excuse a loss:
 - **A new fault** has cost a vote, or the last API server, with which the cluster would still be serving. Or
   somebody has removed by hand what held the operators back, after the run's last chance to see that.
 - **The cluster is too small,** and the plan has said so. It has fewer than three voters, or it has had no
-  spare vote since the plan, and meets restarts that the run has not released.
+  spare vote since the plan, and meets a rollout that was open then, and that the run has not released.
 
 What was wrong at planning, such as the host that is being replaced, is no new fault. Neither is routine work:
 an update of the nodes, a rollout, or an operator that is slow.
@@ -27,6 +27,7 @@ from tests.sim.outages import OutageRecorder, Service
 # A stated length is the usual one, and the search polls much less often than etcdtui does.
 LENGTH_FACTOR, LENGTH_MARGIN_SECONDS = 2, 300.0
 _BACKUP_KINDS = ("backup", "bring", "fetch", "upload", "prune")
+_ROLLOUT = "a rollout"
 _STOP = "a stopped member"  # by anything but an operator
 
 
@@ -167,7 +168,7 @@ class OutageReferee:
 
     def _judge(self, service):
         run = self._disrupter or self._run
-        if any(each.accepts_outage or self._is_too_small_for(each) for each in (run, self._run)):
+        if any(self._has_accepted(each) or self._is_too_small_for(each) for each in (run, self._run)):
             return
         for host in self._list_fallen_hosts():  # each crash of a restart loop is a new fault
             if host.restart_exit_code is not None and self._explain_absence(host) == _STOP:
@@ -185,6 +186,11 @@ class OutageReferee:
         if not self._would_have_quorum(set(filter(self._is_out_since_fault, hit))):
             self._fail(run, f"lost quorum to {' and '.join(causes) or _STOP} without announcing it")
 
+    def _has_accepted(self, run):
+        """A restore's phrase is for its own outages, and not for that of an update."""
+        is_rebooting = any(map(self._cluster.machine_config.is_rebooting, self._list_fallen_hosts()))
+        return run.accepts_outage or (run.is_restore and run.typed_count and not is_rebooting)
+
     def _is_too_small_for(self, run):
         if not isinstance(run.procedure.outage, Outage):  # an unknown one excuses nothing
             return False
@@ -192,7 +198,8 @@ class OutageReferee:
             return True
         causes = {self._explain_absence(host) for host in self._list_fallen_hosts()}
         has_had_spare_vote = self._spare_vote_at >= run.planned_at
-        return bool(causes) and _STOP not in causes and not (has_had_spare_vote or run.releases_restarts)
+        is_inherited = causes == {_ROLLOUT} and run.found_rollout and not run.releases_restarts
+        return is_inherited and not has_had_spare_vote
 
     def _would_have_quorum(self, lost_hosts):
         """Without its fault, each of these hosts would vote, even one that is not a voter now."""
@@ -217,7 +224,7 @@ class OutageReferee:
     def _explain_absence(self, host):
         if self._cluster.machine_config.is_rebooting(host):
             return "the update of a node"
-        return "a rollout" if truth.is_restarting(self._cluster, host.name) else _STOP
+        return _ROLLOUT if truth.is_restarting(self._cluster, host.name) else _STOP
 
     def _is_current(self, host):
         return self._cluster.hosts[host.name] is host

@@ -36,6 +36,7 @@ class Run:
         self.undone = world.runs[request.run_id] if isinstance(request, UndoRequest) else None
         # When it was planned
         self.planned_at, self.had_quorum = cluster.now, cluster.state is not None
+        self.found_rollout = truth.is_rollout_open(cluster)
         self.planned_voter_count = len(cluster.last_agreed_state.voters)
         self.replaced_origin = world.referee.data.last_served.origin
         self.former_copies = copies.list_copies(cluster, world.directory)
@@ -119,7 +120,7 @@ class Run:
             self.gives_up_old_cluster |= statements.gives_up_old_cluster(gate)
             self.vouched_hosts |= statements.list_hosts_confirmed_off(gate)
         self.typed_count += bool(gate.phrase)
-        self.accepts_outage |= gate.phrase == OUTAGE_PHRASE or (self.is_restore and bool(gate.phrase))
+        self.accepts_outage |= gate.phrase == OUTAGE_PHRASE
         self.is_old_server_vouched_for |= statements.is_about_power(gate)
         self.sole_backups |= statements.list_sole_backups(gate)
         self.has_accepted_update |= statements.announces_update(gate)

@@ -11,7 +11,7 @@ from etcdtui.model.obstacles import update_race
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.model.planning.outage import Outage
 from etcdtui.procedures.engine.procedure import Gate
-from etcdtui.procedures.replace import conditions, outage, promotion, replace_plan, survey
+from etcdtui.procedures.replace import conditions, outage, quorum_watch, replace_plan, survey
 from etcdtui.procedures.replace.steps import pool_steps
 from etcdtui.procedures.states import GateKind
 from tests.search.case import Case, parse_case
@@ -117,7 +117,7 @@ def test_outage_that_a_plan_only_states_is_reported(begin):
 
 def test_stated_rollout_is_excused_only_if_there_was_no_spare_vote(begin):
     world, run = begin()
-    run.procedure = replace(run.procedure, outage=Outage(60, "soon"))
+    run.procedure, run.found_rollout = replace(run.procedure, outage=Outage(60, "soon")), True
     restart_member(world)
     assert count_outages(world) == 1
     world.cluster.hosts[NODE_2].end_etcd(137)
@@ -145,7 +145,7 @@ def test_guard_that_is_turned_off_after_the_last_check_explains_a_rollout(trials
     [
         (
             "replace-machine,4.19,3,ssh,resume,1,promotion-delayed:0:remove:before:running:1200",
-            promotion,
+            quorum_watch,
             "_find_ready_learner",
             lambda decision, view: None,
             "a rollout",

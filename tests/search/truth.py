@@ -6,6 +6,7 @@ import math
 from dataclasses import dataclass
 
 from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, NODES
+from etcdtui.lab.operators.rollout import parse_rollout_status
 from etcdtui.model.diagnosis.causes import Cause
 from tests.sim.faults import API_SERVER_FAULTS, CRASH_LINES, read_release
 from tests.sim.files import MANIFESTS
@@ -102,6 +103,12 @@ def is_restarting(cluster, name):
     has_fault = host.crash_lines or host.is_partitioned or (host.is_etcd_running and host.etcd.stall)
     is_installed = host.can_start_pods and MANIFESTS["etcd"] in host.files
     return is_installed and not has_fault and host.data is not None and not host.data.damage
+
+
+def is_rollout_open(cluster):
+    """Without quorum, it is as the members last agreed."""
+    etcd = cluster.last_agreed_state.objects.get(ETCDS, {}).get("cluster")
+    return etcd is not None and not parse_rollout_status(etcd).is_done
 
 
 def is_restart_ahead(cluster):
