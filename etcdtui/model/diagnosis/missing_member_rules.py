@@ -259,7 +259,7 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
         return Diagnosis(Cause.NOT_ADDED_YET, "its new host has not registered yet", step=step)
     summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"
     if node.api_node:
-        step = f"If {name} was reinstalled, delete its old Node first. Restart its kubelet"
+        step = f"If {name} was reinstalled, plan its replacement. Otherwise, restart its kubelet"
     return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")
 
 

@@ -137,9 +137,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             if node.is_kubelet_silent and any(
                 row.member == member and row.is_voting for row in health.members
             ):
-                step = Advice(
-                    "Restart its kubelet. If the host was reinstalled, delete its old Node first.", step
-                )
+                step = Advice("Restart its kubelet.", step)
             fault, report = explain_unready_node(node), make_rows("Node", quote_unready_node(node))
             cause = f": {fault.cause}" if fault else ""
             keys: tuple[str, ...] = (make_failed_member_key(member),) if member else ("voters",)
