@@ -9,10 +9,20 @@ def check_leftovers(world, run):
     for find_leftover in (_find_lock, _find_debug_pod, _find_disabled_guard):
         if leftover := find_leftover(world, run):
             raise Violation(Property.NO_LEFTOVERS, f"{run.request.kind} left {leftover} without reporting it")
-    if run.ending is Ending.DONE and run.holds_pool and world.cluster.state and world.cluster.is_pool_paused:
+    if (
+        run.ending is Ending.DONE
+        and run.holds_pool
+        and _has_spare_vote(world)
+        and world.cluster.is_pool_paused
+    ):
         raise Violation(
             Property.NO_LEFTOVERS, f"{run.request.kind} finished with the pool that it had paused"
         )
+
+
+def _has_spare_vote(world):
+    facts = truth.read_facts(world.cluster)
+    return not all(map(facts.needs_vote_of, facts.serving))
 
 
 def _find_lock(world, run):

@@ -31,6 +31,7 @@ START_API_SERVER: Final = "start api server"
 API_STARTED: Final = "api"
 
 MEMBERS_JOINED: Final = "members"
+FORMER_NODES = "former nodes"
 CHECK_WATCHES: Final = "watchers"
 
 

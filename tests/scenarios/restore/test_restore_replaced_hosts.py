@@ -9,7 +9,7 @@ from etcdtui.procedures.replace.guard_reminder import GuardRequest
 from etcdtui.procedures.states import StepState, UserChoice
 from tests.search.by_hand import approve_requests
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.faults import inject
+from tests.sim.faults import inject, lose_node_in_update
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.machines import build_machine
 from tests.sim.user import User
@@ -64,16 +64,49 @@ def test_machine_that_is_newer_than_the_backup_needs_a_phrase_and_is_asked_for_a
     etcdtui.wait(400)
     etcdtui.complete(etcdtui.plan(REQUEST), make_user())
     host = cluster.hosts["masternode4"]
+    user = make_user_who_creates_machine(cluster, host)
+    etcdtui.complete(etcdtui.plan_restore(backup=backup.stamp), user)
+    assert "lose new machines" in list_phrases(user)
+    assert cluster.voting_hosts == [NODE_1, NODE_2, host.name]
+
+
+def make_user_who_creates_machine(cluster, host):
     saved = cluster.machines.find_machine(host)
 
     def create_machine():
         machine = cluster.create_object(MACHINES, build_machine(saved["metadata"]["name"], saved["spec"]))
         cluster.machines.cloud.adopt_host(machine, host)
 
-    user = User().at("machines", StepState.FAILED, create_machine).answers("machines", UserChoice.WAIT)
+    return User().at("machines", StepState.FAILED, create_machine).answers("machines", UserChoice.WAIT)
+
+
+@pytest.mark.parametrize("release", [pytest.param("4.19", marks=CI), pytest.param("4.16", marks=ALL)])
+def test_update_that_a_former_node_held_back_waits_until_a_vote_is_spare(simulate, release):
+    cluster, etcdtui = simulate(release=release, delays=SHORT_DELAYS)
+    lose_node_in_update(cluster, NODE_3)
+    etcdtui.wait(300)
+    etcdtui.take_backup()
+    (backup,) = etcdtui.wait(1).known_backups
+    cluster.set_pool_paused(paused=True)
+    etcdtui.complete(etcdtui.plan(REQUEST), make_user())
+    events, seen = cluster.machine_config.events, []
+    events.clear()
+    user = make_user_who_creates_machine(cluster, cluster.hosts["masternode4"])
+    user.at("whole", StepState.DONE, lambda: seen.append((cluster.is_pool_paused, *events)))
     etcdtui.complete(etcdtui.plan_restore(backup=backup.stamp), user)
-    assert "lose new machines" in list_phrases(user)
-    assert cluster.voting_hosts == [NODE_1, NODE_2, host.name]
+    assert seen == [(True,)] and not cluster.is_pool_paused
+
+
+@CI
+def test_restore_without_a_spare_vote_leaves_the_pool_paused_and_says_so(simulate):
+    cluster, etcdtui = simulate(delays=SHORT_DELAYS)
+    cluster.machine_config.create_pool()
+    etcdtui.take_backup()
+    for name in (NODE_2, NODE_3):
+        cluster.hosts[name].power_off()
+    etcdtui.wait(60)
+    finished = etcdtui.complete(etcdtui.plan_restore())
+    assert cluster.is_pool_paused and any("pool is paused" in task.message for task in finished.tasks)
 
 
 def list_retired_host(cluster, etcdtui):

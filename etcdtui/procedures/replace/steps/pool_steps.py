@@ -75,7 +75,7 @@ def _make_key(verb: str, pool: str) -> str:
 
 def make_pause_step(pool: str, mark: str) -> Step:
     undo = f"once all members vote, {format_pause_command(pool, paused=False, mark=mark)}"
-    write = _plan_write(pool, mark, paused=True)
+    write = plan_write(pool, mark, paused=True)
     return Step(
         key=_make_key("pause", pool),
         title=f"Pause the {pool} pool",
@@ -90,7 +90,7 @@ def make_pause_step(pool: str, mark: str) -> Step:
 
 
 def make_resume_step(pool: str, mark: str) -> Step:
-    write = _plan_write(pool, mark, paused=False)
+    write = plan_write(pool, mark, paused=False)
     return Step(
         key=_make_key("resume", pool),
         title=f"Resume the {pool} pool",
@@ -105,7 +105,7 @@ def make_resume_step(pool: str, mark: str) -> Step:
     )
 
 
-def _plan_write(pool: str, mark: str, *, paused: bool) -> Write:
+def plan_write(pool: str, mark: str, *, paused: bool) -> Write:
     return Write("patch", f"{POOLS_PATH}/{pool}", build_pause_patch(paused=paused, mark=mark))
 
 
@@ -179,15 +179,15 @@ def release_pools(replacement: Replacement, cluster: ClusterAccess, history: Run
         pool = _fetch_pool(cluster, name) if pause.has_started and not resume.succeeded else None
         if pool is None or pool.pause_mark != mark:
             continue
-        if pool.paused and pool.updating and not _is_settled(cluster.refresh_view(POLL_TIMEOUT)):
+        if pool.paused and pool.updating and not is_settled(cluster.refresh_view(POLL_TIMEOUT)):
             is_complete = False
             continue
-        write = _plan_write(name, mark, paused=False)
+        write = plan_write(name, mark, paused=False)
         cluster.get_api_client().patch(write.path, write.body)
     return is_complete
 
 
-def _is_settled(view: ClusterView) -> bool:
+def is_settled(view: ClusterView) -> bool:
     is_complete = not assess_cluster(view).health.expected_members
     return is_complete and _can_node_reboot(view) and is_rollout_due(view) is False
 

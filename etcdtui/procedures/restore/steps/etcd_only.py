@@ -41,6 +41,7 @@ from etcdtui.procedures.restore.steps.bring_up_api import make_wait_for_api_step
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.full_database import make_clear_nospace_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
+from etcdtui.procedures.restore.steps.paused_pools import POOL_OPERATOR, has_paused_pools
 from etcdtui.procedures.restore.steps.rollout import (
     OPERATOR_CONTINUES_NOTE,
     check_installed,
@@ -211,6 +212,8 @@ def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapp
     for operator in parse_operators(context.get_api_client().get_list(OPERATORS_PATH)):
         # While a host is off, operators such as that of the control plane machine set are not available.
         must_be_stable = not has_hosts_off or operator.name in platform.CONTROL_PLANE_OPERATORS
+        if operator.name == POOL_OPERATOR and has_paused_pools(context):
+            continue
         problem = describe_operator_problem(decision, operator)
         if problem and must_be_stable:
             unstable.append(f"{sanitize(operator.name)} {problem}: {sanitize(operator.message, 160)}.")

@@ -33,6 +33,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.engine.retry import RETRY_INTERVAL, retry_while_unreachable
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.steps.paused_pools import PAUSED_FACT, POOL_PERMISSION, pause_pools
 from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT
 from etcdtui.procedures.static_pods import PodTarget, list_kubelet_changes, start_kubelets
 from etcdtui.text import join_with_and, sanitize
@@ -44,14 +45,15 @@ _DELETED_FACT = "deleted"
 
 def make_former_nodes_step(decision: RestoreTargets) -> Step:
     return Step(
-        key="former nodes",
+        key=step_keys.FORMER_NODES,
         title="Delete the nodes of replaced hosts",
-        explanation="The restored data may have them. The hosts that took their place then register again.",
+        explanation="The restored data may have them. Updates of the nodes are paused first, and the hosts "
+        "that took their place then register again.",
         action=LocalWork(_replace_former_nodes(decision)),
         estimate=2.0,
         changes=(StepChange("the nodes of replaced hosts are deleted"),),
         derive_changes=_list_changes,
-        permissions=(make_permission("delete", NODES_PATH),),
+        permissions=(make_permission("delete", NODES_PATH), POOL_PERMISSION),
         added_later=True,
     )
 
@@ -59,7 +61,8 @@ def make_former_nodes_step(decision: RestoreTargets) -> Step:
 def _list_changes(history: StepHistory) -> list[StepChange]:
     names = history.facts.get(_DELETED_FACT, ())
     deletions = (StepChange(f"the node {name} of a replaced host was deleted") for name in names)
-    return [*deletions, *list_kubelet_changes(history)]
+    pauses = (StepChange(f"the {name} pool was paused") for name in history.facts.get(PAUSED_FACT, ()))
+    return [*pauses, *deletions, *list_kubelet_changes(history)]
 
 
 @deferred_work
@@ -69,6 +72,7 @@ def _replace_former_nodes(context: StepContext, report: Reporter, decision: Rest
             report, lambda: fetch_control_plane_nodes(context.get_api_client().get_list)
         )
 
+    paused = pause_pools(context, report, decision)  # a former Node may be all that holds an update back
     nodes, deadline = fetch_nodes(), context.now() + SILENCE_TIMEOUT
     while any(node.ready for node in _list_hostless(context, decision, nodes)) and context.now() < deadline:
         if report.cancelled.wait(RETRY_INTERVAL):
@@ -82,7 +86,8 @@ def _replace_former_nodes(context: StepContext, report: Reporter, decision: Rest
 
     deleted = [sanitize(node.name) for node in former]
     messages = [f"Deleted: {join_with_and(deleted)}." if deleted else "No node is from a replaced host."]
-    facts: dict[str, object] = {_DELETED_FACT: deleted}
+    facts: dict[str, object] = {_DELETED_FACT: deleted, PAUSED_FACT: paused}
+    messages += (f"The {name} pool is paused." for name in paused)
     kept = [node for node in nodes if node not in former]
     if unregistered := [host for host in decision.stopped_nodes if not any(_is_of(n, host) for n in kept)]:
         report.check_before_change()

@@ -63,6 +63,7 @@ from etcdtui.procedures.restore.steps.checks.discarded_entries import (
 )
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, make_test_watch_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_step
+from etcdtui.procedures.restore.steps.paused_pools import POOL_PERMISSION, list_pool_tasks, resume_pools
 from etcdtui.procedures.restore.steps.restart_ovn import was_ovn_restarted
 from etcdtui.procedures.restore.steps.rollout import describe_operator_problem, get_expected_node_names
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
@@ -104,12 +105,14 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
         Step(
             key="write",
             title="Write, read and delete a key",
-            explanation="A member that responds may still reject writes.",
+            explanation="A member that responds may still reject writes. If a vote is spare, updates of "
+            "the nodes then resume.",
             action=LocalWork(_make_test_write(decision)),
             host=decision.recovery.host,
             cancel_note=f"The key {TEST_KEY_PREFIX}{decision.stamp} may be left behind, which is harmless.",
             estimate=5.0,
             changes=(),
+            permissions=(POOL_PERMISSION,),
         ),
         make_test_watch_step(decision),
         Step(
@@ -261,6 +264,7 @@ def _make_test_write(decision: RestoreTargets) -> Work:
             if verb == "del" and response.get("deleted") != 1:
                 return CheckResult(False, f"{key} was written on {host}, but could not be deleted.")
             report.log(f"{verb} {key}")
+        resume_pools(context, report, decision)
         return CheckResult(True, f"{key} was written, read and deleted on {host}.")
 
     return write_read_delete
@@ -328,6 +332,7 @@ def report_remaining_tasks(
         *map(RemainingTask, list_address_tasks(decision, context)),
         *_advise_client_restarts(decision, context),
         *advice,
+        *list_pool_tasks(context),
         RemainingTask(f"After a few healthy days, delete the old data: {old_data}", is_later=True),
     )
     if rebuild_steps := _list_rebuild_steps(decision, context):
@@ -421,6 +426,7 @@ def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list
     rebuild_steps = [task.message for task in _list_rebuild_steps(decision, context)]
     tasks = rebuild_steps or [item.step.message for item in list_open_items(view)]
     tasks += list_address_tasks(decision, context)
+    tasks += (task.message for task in list_pool_tasks(context))
     if restarts := [task.message for task in _advise_client_restarts(decision, context)]:
         tasks += [Advice(f"{watch_risk.summary}: {watch_risk.explanation}.", restarts[0]), *restarts[1:]]
     old_data_text = ", ".join(_list_old_data_locations(decision, context))
