@@ -39,9 +39,12 @@ _SECRET_PATHS: Final = {
     "Config": ("spec.httpSecret",),  # of the image registry
 }
 # Text that is a secret in any kind: a private key, a URL with a password such as the proxy's, and a password
-# in embedded YAML such as a BMC's in install-config. A value with $ only refers to one.
+# in embedded YAML such as a BMC's in install-config. A value that is wholly a variable only refers to one.
+_VARIABLE: Final = r"\$(?:\(\w+\)|\{\w+\}|[A-Z_][A-Z0-9_]*)"
 _SECRET_TEXT_PATTERN: Final = re.compile(
-    r"""PRIVATE KEY-----\s+[\w+/]|://[^\s/:@]*:[^\s/@$]+@|password: +["']?[^\s"'$]"""
+    r"PRIVATE KEY-----\s+[\w+/]"
+    rf"|://[^\s/:@]*:(?!{_VARIABLE}@[^\s/@]*(?![^\s/]))[^\s/@]+@"
+    rf"""|password: +(?!(["']?){_VARIABLE}\1[ \r]*(?:\n|\Z))["']?[^\s"']"""
 )
 
 

@@ -232,6 +232,16 @@ def test_secret_of_the_platform_is_masked_together_with_its_copy(body):
     assert "hunter2" not in dump_yaml(mask_secrets(body)) and "hunter2" in dump_yaml(body)
 
 
+@pytest.mark.parametrize("text", ["http://u:{}@proxy", "password: {}\n", 'password: "{}"'])
+def test_password_with_a_dollar_sign_is_masked_unless_it_is_wholly_a_variable(text):
+    def is_masked(password):
+        body = {"kind": "ConfigMap", "data": {"config": text.format(password)}}
+        return mask_secrets(body) != body
+
+    assert all(map(is_masked, ("pa$sw0rd", "$uper1", "$Super", "$(A)b", "a${B}", "$A@b", "$")))
+    assert not any(map(is_masked, ("$(password)", "${password}", "$DB_PASSWORD")))
+
+
 def test_reference_to_a_secret_is_not_masked():
     variables = [
         {"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "db", "key": "password"}}},
