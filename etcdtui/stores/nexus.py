@@ -104,9 +104,9 @@ class NexusStore:
         status = self._http.request_without_login(
             self._get_object_url(name), f"Could not check who can read {self._name}"
         )
-        # Nexus checks the permission before it looks for the file. Other servers may hide a file behind 404.
-        if 200 <= status <= 299 or (status == 404 and self._rest_url):
+        if 200 <= status <= 299:
             return True
+        # A gateway may hide a private file behind 404.
         return False if status == 401 else None
 
     def put(

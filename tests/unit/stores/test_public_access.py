@@ -73,7 +73,13 @@ def test_store_that_everybody_can_read_is_refused(server, request, kind, anonymo
 
 @pytest.mark.parametrize(
     ("kind", "status"),
-    [("nexus", 401), ("nexus", 403), ("http", 404), pytest.param("s3", 403, marks=NEEDS_BOTO)],
+    [
+        ("nexus", 401),
+        ("nexus", 403),
+        ("nexus", 404),
+        ("http", 404),
+        pytest.param("s3", 403, marks=NEEDS_BOTO),
+    ],
 )
 def test_private_store_is_accepted_and_keeps_its_login(server, request, kind, status):
     server.anonymous = (status, status)
