@@ -39,8 +39,7 @@ class SshTarget:
     ``agent`` is the socket of the ssh-agent, or "" for none. ``jumps`` lists the jump hosts in order.
     ``certificates`` are the ones named in ssh_config; others are found next to their keys.
     ``known_hosts_command`` prints additional known_hosts lines. ``notes`` are messages about parts of
-    ssh_config that could not be read. ``ssh_arguments`` make ``ssh`` log in to the same account, and
-    ``control_path`` is where ssh_config shares such a login.
+    ssh_config that could not be read. ``ssh_arguments`` make ``ssh`` log in to the same account.
     """
 
     name: str
@@ -65,7 +64,6 @@ class SshTarget:
     compression: bool | None = None  # None if it is not set
     pinned_key: str = ""  # the fingerprint to accept if no key of the host is known
     ssh_arguments: tuple[str, ...] = ()
-    control_path: str = ""
 
 
 def resolve_target(
@@ -118,9 +116,7 @@ def _resolve_hop(
     )
     proxy_jump = get_option("proxyjump", "none")
     has_proxy_jump = proxy_jump != "none"
-    tokens = _make_tokens(
-        target, host.name, proxy_jump if has_proxy_jump else "", get_option("remotecommand")
-    )
+    tokens = _make_tokens(target, host.name, proxy_jump if has_proxy_jump else "", get_option("controlpath"))
     expand = functools.partial(_expand_path, tokens=tokens)
     default_keys = () if settings or options.identity else DEFAULT_IDENTITY_FILES
     keys = list(settings.get("identityfile", default_keys))
@@ -132,14 +128,9 @@ def _resolve_hop(
         files = _choose_user_known_hosts(settings.get("userknownhostsfile", DEFAULT_KNOWN_HOSTS))
         files += settings.get("globalknownhostsfile", GLOBAL_KNOWN_HOSTS)
     revoked = get_option("revokedhostkeys", "none")
-    # Older versions of ssh would relay for etcdtui without the confirmation that "ask" and "autoask" demand.
-    control_path = (
-        "none" if get_option("controlmaster").endswith("ask") else get_option("controlpath", "none")
-    )
     target = replace(
         target,
         ssh_arguments=_list_ssh_arguments(target, host, options, get_option("host", host.address)),
-        control_path="" if control_path == "none" else expand(control_path),
         agent=expand(target.agent),
         identities=tuple(dict.fromkeys(expand(key) for key in keys if key != "none")),
         known_hosts=tuple(dict.fromkeys(expand(file) for file in files if file not in _NO_FILE_VALUES)),

@@ -50,7 +50,7 @@ KEYWORDS: dict[str, Support | Unsupported | LoginMethod] = {
         Support.HONOURED,
         """Hostname Port User AddressFamily BindAddress ConnectTimeout ProxyCommand ProxyJump IdentityFile
         IdentitiesOnly IdentityAgent CertificateFile UserKnownHostsFile GlobalKnownHostsFile HostKeyAlias
-        KnownHostsCommand RevokedHostKeys Compression ControlPath""",
+        KnownHostsCommand RevokedHostKeys Compression""",
     ),
     # etcdtui forwards nothing, and runs its own commands without a terminal.
     **_assign(
@@ -71,7 +71,7 @@ KEYWORDS: dict[str, Support | Unsupported | LoginMethod] = {
     # These only adjust a keyword that is named below.
     **_assign(
         Support.HARMLESS,
-        """EnableSSHKeysign HostbasedAcceptedAlgorithms KbdInteractiveDevices
+        """ControlPath EnableSSHKeysign HostbasedAcceptedAlgorithms KbdInteractiveDevices
         NumberOfPasswordPrompts GSSAPIClientIdentity GSSAPIDelegateCredentials GSSAPIKexAlgorithms
         GSSAPIRenewalForcesRekey GSSAPIServerIdentity GSSAPITrustDns""",
     ),

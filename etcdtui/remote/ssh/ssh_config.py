@@ -33,8 +33,8 @@ def read_ssh_settings(
     argv = ["ssh", "-G"]
     if file:
         argv += ["-F", file]
-    # %C depends on the version of ssh, and is printed only as part of an option, such as this unused one.
-    argv += ["-o", "RemoteCommand=%C"]
+    # %C depends on the version of ssh, and is printed only as part of this option.
+    argv += ["-o", "ControlPath=%C"]
     if address and address != name:
         # ssh would read the % of an IPv6 zone as a token.
         argv += ["-o", f"HostName={address.replace('%', '%%')}"]

@@ -66,8 +66,6 @@ class SshRunner:
         self._poll_connection: SshConnection | None = None
         self._poll_login_lock = threading.Lock()
         self._shared = SharedRunner(target.name, str(get_socket_path(target)))
-        self._borrowed = SharedRunner(target.name, target.control_path)
-        self._is_borrowing = False
 
     @property
     def host(self) -> str:
@@ -136,7 +134,6 @@ class SshRunner:
         for runner in (self, *self._pinned.values()):
             runner._pool.close()
             runner._shared.close()
-            runner._borrowed.close()
 
     def _start_command(
         self, build_command: Callable[[], str], deadline: float, window: int, *, exclusive: bool = False
@@ -171,22 +168,16 @@ class SshRunner:
     def _acquire(self, deadline: float, *, exclusive: bool) -> SshConnection:
         """Return one of etcdtui's own connections. Raises _UseSharedLogin if one of ssh must serve instead.
 
-        That of ssh_config's ControlPath is the last resort, because its few sessions are the user's.
+        ssh_config's ControlPath is never used: it may lead to another cluster's host of the same name.
         """
         if self._shared.is_open():
             raise _UseSharedLogin(self._shared)
-        if self._is_borrowing and self._borrowed.is_open():
-            raise _UseSharedLogin(self._borrowed)
-        self._is_borrowing = False
         try:
             return self._pool.acquire(deadline, exclusive=exclusive)
         except EtcdTuiError as error:
-            if self._may_ssh_succeed(error):
-                if self._borrowed.is_open():
-                    self._is_borrowing = True
-                    raise _UseSharedLogin(self._borrowed) from error
-                if (step := suggest_shared_login(self.target)) not in error.hint:  # the pool repeats errors
-                    error.hint = Advice(error.hint, step)
+            step = suggest_shared_login(self.target) if self._may_ssh_succeed(error) else ""
+            if step not in error.hint:  # the pool repeats errors
+                error.hint = Advice(error.hint, step)
             raise
 
     def _may_ssh_succeed(self, error: EtcdTuiError) -> bool:

@@ -18,7 +18,7 @@ from paramiko.server import InteractiveQuery
 
 from etcdtui.advice_text import find_runnable_command
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
-from etcdtui.errors import EtcdTuiError, HostKeyChanged, Unreachable
+from etcdtui.errors import AuthFailed, EtcdTuiError, HostKeyChanged, Unreachable
 from etcdtui.remote.ssh.config import SshTarget, resolve_target
 from etcdtui.remote.ssh.connection import ConnectTimeouts
 from etcdtui.remote.ssh.shared_login import get_socket_path
@@ -229,14 +229,10 @@ def test_silent_host_is_reported_and_the_connection_outlives_the_abandoned_comma
     assert works(open_runner(site, target))
 
 
-def test_control_path_is_used_only_if_the_login_fails_for_another_reason_than_the_host_key(make_site):
+def test_connection_of_the_users_control_path_is_never_used(make_site):
     path = Path(os.environ["XDG_STATE_HOME"]) / "%r@%h"
     site = make_site(ssh=f"ControlPath {path}\nControlMaster auto")
     target = resolve(site)
     run_as_user(site, shlex.join(["ssh", "-fNF", str(site.write_config()), "m1"]))
-    assert works(open_runner(site, target))
-    poll_until(lambda: site.server.logins() == 2)
-    assert works(open_runner(site, replace(target, identities=())))
-    change_host_key(site)
-    with pytest.raises(HostKeyChanged):
-        works(open_runner(site, target))
+    with pytest.raises(AuthFailed):
+        open_runner(site, replace(target, identities=())).run(("true",), timeout=WAIT_TIMEOUT)

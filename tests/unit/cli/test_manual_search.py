@@ -24,7 +24,7 @@ FRAMES_DIRECTORY = Path(__file__).parents[2] / "ui" / "frames"
         ("NOSPACE", "## A full database (NOSPACE)"),
         ("status", "# Cluster status: what HEALTHY means"),
         ("rehearse", "### Rehearsing a restore"),
-        ("ControlMaster", "## SSH"),
+        ("ProxyCommand", "## SSH"),
     ],
 )
 def test_help_with_words_prints_the_best_section(words, heading, capsys):

@@ -222,7 +222,7 @@ def test_tokens_in_proxy_jump_expand_to_the_destination_hosts_values():
 
 
 def test_connection_hash_and_jump_host_tokens_are_expanded():
-    text = "remotecommand 1afc0d\nproxyjump one\nidentityfile /keys/%C-%j\nidentityfile /keys/%%C"
+    text = "controlpath 1afc0d\nproxyjump one\nidentityfile /keys/%C-%j\nidentityfile /keys/%%C"
 
     def read_settings(name, *_):
         return parse_settings(text if name == "m1" else "user other")
