@@ -18,12 +18,12 @@ from paramiko.server import InteractiveQuery
 
 from etcdtui.advice_text import find_runnable_command
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
-from etcdtui.errors import AuthFailed, EtcdTuiError, HostKeyChanged, Unreachable
+from etcdtui.errors import AuthFailed, EtcdTuiError, Unreachable
 from etcdtui.remote.ssh.config import SshTarget, resolve_target
 from etcdtui.remote.ssh.connection import ConnectTimeouts
 from etcdtui.remote.ssh.shared_login import get_socket_path
 from etcdtui.remote.ssh.ssh_runner import SshRunner
-from tests.live.access.ssh_setups import LASTING_COMMANDS, Site, change_host_key
+from tests.live.access.ssh_setups import LASTING_COMMANDS, Site
 from tests.live.ssh_servers import LONG_TIMEOUTS, SSHD, ParamikoServer, Sshd, run_in_threads, stop_on_exit
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
