@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import reduce
 from pathlib import Path
 
 from etcdtui.config import clusters
@@ -133,8 +134,11 @@ def select_host(
 def _apply_restrictions(config: ClusterConfig, others: Sequence[ClusterConfig]) -> ClusterConfig:
     """Return ``config`` with the restrictions of all ``others``, which may be the same cluster."""
     related = (config, *others)
+    host_rules = (entry.backups.keep_on_hosts for entry in others)
+    host_minimum = reduce(RetentionRule.widen, host_rules, config.backups.host_minimum)
     return replace(
         config,
+        backups=replace(config.backups, host_minimum=host_minimum),
         read_only=any(entry.read_only for entry in related),
         host_api=all(entry.host_api for entry in related),
     )
@@ -146,7 +150,8 @@ def _adopt_entry_name(
     """Return ``config`` with the name, colour, paths and backup locations of its clusters.toml entry.
 
     Flags are how a user bypasses the entry's hosts and SSH options. A timer that runs with flags must not
-    prune the entry's directory or stores, so their retention rules are left out.
+    prune the entry's directory or stores, so their retention rules are left out. That of the hosts only
+    protects backups.
     """
     config = _avoid_name_clash(config, [other for other in configured if other.name != entry.name])
     named = replace(
@@ -159,6 +164,8 @@ def _adopt_entry_name(
             entry.backups,
             directory=config.backups.directory,
             keep=RetentionRule(),
+            keep_on_hosts=RetentionRule(),
+            host_minimum=config.backups.host_minimum,
             entry_directory=entry.backups.directory,
         ),
         stores=tuple(replace(store, keep=RetentionRule()) for store in entry.stores),
@@ -189,10 +196,11 @@ def _avoid_name_clash(config: ClusterConfig, configured: Sequence[ClusterConfig]
         if make_safe_name(other.name).lower() == make_safe_name(config.name).lower()
     ]
     if namesakes:
+        config = _apply_restrictions(config, namesakes)
         config = replace(
-            _apply_restrictions(config, namesakes),
+            config,
             name=qualify_name(config.name, config.name),
-            backups=BackupsConfig(),
+            backups=BackupsConfig(host_minimum=config.backups.host_minimum),
         )
     return _add_former_names(config, configured)
 

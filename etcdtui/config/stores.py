@@ -39,7 +39,7 @@ _SECRET_KEY_HINTS = {
 def parse_backups_config(table: ConfigTable) -> BackupsConfig:
     """Parse ``[clusters.NAME.backups]``. Raises ConfigError."""
     table.reject_unknown_keys(
-        {config_field.name for config_field in fields(BackupsConfig)} - {"entry_directory"}
+        {config_field.name for config_field in fields(BackupsConfig)} - {"entry_directory", "host_minimum"}
     )
     max_age = table.get_number("max_age", integer=False)
     if max_age == 0:

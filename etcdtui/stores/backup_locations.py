@@ -54,6 +54,7 @@ class BackupLocations:
     max_age: float = 86400.0
     former_directories: tuple[Path, ...] = ()
     entry_directory: Path | None = None  # the one of them that only this cluster uses
+    host_minimum: RetentionRule = field(default_factory=RetentionRule)  # the hosts' default keeps these too
 
     def get_backup_directory(self, name: str) -> Path:
         """Return the local directory of the backup ``name``, or the one that a new backup would use."""

@@ -42,6 +42,7 @@ class BackupsConfig:
     max_age: float = DEFAULT_MAX_AGE_HOURS
     age_identity: str | None = None
     entry_directory: Path | None = None  # if flags have opened a cluster of clusters.toml, its own directory
+    host_minimum: RetentionRule = field(default_factory=RetentionRule)  # the hosts' default keeps these too
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +105,7 @@ def open_backup_locations(
         max_age=backups.max_age * 3600,  # from hours to seconds
         former_directories=tuple(former_directories),
         entry_directory=backups.entry_directory,
+        host_minimum=backups.host_minimum,
     )
 
 

@@ -122,16 +122,19 @@ def _run_prune_command(options: argparse.Namespace) -> int:
 
 def _override_retention(config: ClusterConfig, rule: RetentionRule | None) -> ClusterConfig:
     """Return the configuration with ``rule``, if given, applied to this machine and to every location that
-    already has a retention rule.
+    already has a retention rule. If flags have selected the cluster, it also protects backups on the hosts.
     """
     from dataclasses import replace
 
     if rule is None:
         return config
     stores = tuple(store if store.keep.is_empty else replace(store, keep=rule) for store in config.stores)
-    keeps_host_rule = config.backups.keep_on_hosts.is_empty or config.flags_name  # it is the entry's
-    host_rule = config.backups.keep_on_hosts if keeps_host_rule else rule
-    return replace(config, backups=replace(config.backups, keep=rule, keep_on_hosts=host_rule), stores=stores)
+    backups = replace(config.backups, keep=rule)
+    if not backups.keep_on_hosts.is_empty:
+        backups = replace(backups, keep_on_hosts=rule)
+    elif config.released_name or config.flags_name:
+        backups = replace(backups, host_minimum=backups.host_minimum.widen(rule))
+    return replace(config, backups=backups, stores=stores)
 
 
 def take_backup(

@@ -40,6 +40,16 @@ class RetentionRule:
     def is_empty(self) -> bool:
         return not (self.count or self.days or self.daily or self.weekly or self.monthly)
 
+    def widen(self, other: RetentionRule) -> RetentionRule:
+        """Return the rule with the larger value of each part."""
+        return RetentionRule(
+            max(self.count or 0, other.count or 0) or None,
+            max(self.days or 0, other.days or 0) or None,
+            max(self.daily, other.daily),
+            max(self.weekly, other.weekly),
+            max(self.monthly, other.monthly),
+        )
+
 
 RULE_FIELD_BY_KEY = {
     "last": "count",

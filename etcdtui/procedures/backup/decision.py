@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
@@ -26,11 +26,14 @@ class Retention:
     stores: Mapping[str, RetentionRule]
     # The local directory that ``here`` applies to; empty means the configured one
     directory: str = ""
+    host_minimum: RetentionRule = field(default_factory=RetentionRule)
 
     @classmethod
     def from_locations(cls, locations: BackupLocations) -> Retention:
         stores = {store.name: store.rule for store in locations.stores}
-        return cls(locations.rule, locations.rule_on_hosts, stores, str(locations.directory))
+        return cls(
+            locations.rule, locations.rule_on_hosts, stores, str(locations.directory), locations.host_minimum
+        )
 
     def apply_to(self, locations: BackupLocations) -> BackupLocations:
         """Return ``locations`` with these rules in place of the configured ones.
@@ -42,7 +45,13 @@ class Retention:
             replace(store, rule=self.stores.get(store.name, RetentionRule())) for store in locations.stores
         )
         local_rule = self.here if self.directory in ("", str(locations.directory)) else RetentionRule()
-        return replace(locations, stores=stores, rule=local_rule, rule_on_hosts=self.hosts)
+        return replace(
+            locations,
+            stores=stores,
+            rule=local_rule,
+            rule_on_hosts=self.hosts,
+            host_minimum=self.host_minimum,
+        )
 
 
 @dataclass(frozen=True, slots=True)

@@ -81,7 +81,8 @@ def _summarise_rules(rules: Retention) -> LabelledLines:
         for location, rule in rules_by_location.items()
         if not rule.is_empty
     )
-    default = f"keep {_describe_rule(DEFAULT_HOST_RULE)}, and all that have no copy off the cluster"
+    host_rule = DEFAULT_HOST_RULE.widen(rules.host_minimum)
+    default = f"keep {_describe_rule(host_rule)}, and all that have no copy off the cluster"
     return (*lines, ("Hosts", default)) if rules.hosts.is_empty else lines
 
 

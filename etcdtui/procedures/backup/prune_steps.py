@@ -118,9 +118,8 @@ def apply_retention_rules(
     Hosts always have one. Their default is only for backups that etcdtui has taken itself.
     """
     has_default = locations.rule_on_hosts.is_empty
-    get_rule = make_rule_lookup(
-        replace(locations, rule_on_hosts=DEFAULT_HOST_RULE) if has_default else locations
-    )
+    default = DEFAULT_HOST_RULE.widen(locations.host_minimum)
+    get_rule = make_rule_lookup(replace(locations, rule_on_hosts=default) if has_default else locations)
     cluster = get_cluster_identity(view)
     unavailable = _find_unlisted(view)
     candidates_by_location: dict[Location, list[RetentionCandidate]] = {}
@@ -185,7 +184,7 @@ def require_clocks_in_sync(view: ClusterView, locations: BackupLocations) -> Non
 
     With a wrong clock, every backup could look too old.
     """
-    if not any(rule.days for rule in locations.rules):
+    if not any(rule.days for rule in (*locations.rules, locations.host_minimum)):
         return
     if view.hosts and all(host.facts.value is None for host in view.hosts):
         raise NotAllowed(

@@ -206,7 +206,7 @@ stores = [{{ name = "nas", kind = "directory", path = "{home}/nas", keep = {{ mo
 """
 
 
-@pytest.mark.parametrize("keep", [None, RetentionRule(count=2)])
+@pytest.mark.parametrize("keep", [None, RetentionRule(count=2, weekly=4)])
 def test_cluster_selected_by_flags_has_the_configured_stores_and_prunes_only_its_own_directory(home, keep):
     write_clusters_toml(home, CONFIG_WITH_RETENTION.format(home=home))
     routes = {
@@ -215,7 +215,8 @@ def test_cluster_selected_by_flags_has_the_configured_stores_and_prunes_only_its
     }
     for directory, selected in routes.items():
         config = _override_retention(selected, keep)
-        assert (config.name, config.backups.keep_on_hosts) == ("live", RetentionRule(count=5))
+        assert (config.name, config.backups.keep_on_hosts) == ("live", RetentionRule())
+        assert config.backups.host_minimum == RetentionRule(count=5, weekly=4 if keep else 0)
         assert [(store.name, store.keep) for store in config.stores] == [("nas", RetentionRule())]
         assert (config.backups.directory, config.backups.keep) == (
             get_backups_directory(directory),

@@ -350,7 +350,7 @@ def test_documented_configuration_options_match_the_code():
         name
         for name in known_options
         - {"discover", "former_names", "api_cluster", "released_name", "flags_name", "other_directories"}
-        - {"entry_directory"}
+        - {"entry_directory", "host_minimum"}
         if not re.search(rf"\b{name}\b", manual_text)
     }
     assert not undocumented_options
