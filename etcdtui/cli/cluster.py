@@ -74,7 +74,7 @@ def _select_by_flags(flags: dict[str, Any]) -> ClusterConfig:
 
     It is read-only if clusters.toml exists but cannot be read.
     """
-    from etcdtui.config.selection import select_context, select_host
+    from etcdtui.config.selection import select_context
     from etcdtui.config.user import get_config_path
 
     configured, problem = read_configured_clusters(get_config_path())
@@ -84,13 +84,42 @@ def _select_by_flags(flags: dict[str, Any]) -> ClusterConfig:
     else:
         if kubeconfig is None and context is not None:
             kubeconfig = ""  # look for the context in oc's default kubeconfig
-        selected = select_host(
+        selected = _select_by_ssh(
             flags["ssh"], kubeconfig, context, add_saved_hosts(configured), flags.get("cluster")
         )
     if problem is None:
         return selected
     print_warning(sanitize(problem, 1000))
     return replace(selected, read_only=True)
+
+
+def _select_by_ssh(
+    target: str,
+    kubeconfig: str | None,
+    context: str | None,
+    configured: Sequence[ClusterConfig],
+    name: str | None,
+) -> ClusterConfig:
+    """An entry's name and stores are only for its own hosts, or another cluster's secrets could go there."""
+    from etcdtui.config.selection import list_owners, select_host
+
+    selected = select_host(target, kubeconfig, context, configured, name)
+    if name not in (selected.name, *selected.former_names) and any(
+        entry.name == name for entry in configured
+    ):
+        raise ConfigError(
+            f"{sanitize(target)} is not known to be a host of {name}.",
+            f"If it is one, add it to the hosts of {name} in clusters.toml, and leave out --ssh. "
+            "Otherwise, leave out --cluster.",
+        )
+    if not selected.flags_name:
+        for owner in list_owners(selected.hosts[0], configured):
+            if owner.stores:
+                print_warning(
+                    f"The stores of {owner.name} are not used, although it has a host at this address. "
+                    f"If this is that cluster, add --cluster {owner.name}."
+                )
+    return selected
 
 
 def read_configured_clusters(path: Path) -> tuple[tuple[ClusterConfig, ...], str | None]:

@@ -108,13 +108,12 @@ def select_host(
 ) -> ClusterConfig:
     """Return the configuration for --ssh, sharing the records of the clusters.toml entry that lists the host.
 
-    ``name`` is the entry that the user says it belongs to, which counts unless only others list it. If
-    ``kubeconfig`` is None, no API is used. Raises ConfigError.
+    ``name`` chooses among the entries that list it. If ``kubeconfig`` is None, no API is used. Raises
+    ConfigError.
     """
     config = clusters.make_config_from_ssh(target, kubeconfig=kubeconfig, context=context).get_cluster(None)
-    owners = [entry for entry in configured if _has_host(entry, config.hosts[0])]
-    named = [entry for entry in owners or configured if entry.name == name]
-    related, owners = [*owners, *named], named or owners
+    owners = list_owners(config.hosts[0], configured)
+    related = list(owners)
     names = config.former_names
     if kubeconfig is not None:
         context, server = find_server(kubeconfig, context)
@@ -126,9 +125,15 @@ def select_host(
             config = replace(config, context=context, api_cluster=derive_cluster_name(server))
             names += (config.api_cluster,)
     config = replace(_apply_restrictions(config, related), former_names=names)
+    if named := [entry for entry in owners if entry.name == name]:
+        return _adopt_entry_name(named[0], config, configured)
     if len(owners) != 1 or _has_conflicting_api(owners[0], config):
         return _avoid_name_clash(config, configured)
     return _adopt_entry_name(owners[0], config, configured)
+
+
+def list_owners(host: ConfiguredHost, configured: Sequence[ClusterConfig]) -> list[ClusterConfig]:
+    return [entry for entry in configured if _has_host(entry, host)]
 
 
 def _apply_restrictions(config: ClusterConfig, others: Sequence[ClusterConfig]) -> ClusterConfig:
@@ -262,10 +267,10 @@ def _has_host(config: ClusterConfig, host: ConfiguredHost) -> bool:
 
 
 def _has_conflicting_api(owner: ClusterConfig, config: ClusterConfig) -> bool:
-    """Return whether ``config`` has an API that is not known to be that of ``owner``."""
-    if config.kubeconfig is None:
+    """Return whether both have an API, and its server differs. Two clusters may use the same addresses."""
+    if config.kubeconfig is None or owner.kubeconfig is None:
         return False
-    return owner.kubeconfig is None or derive_cluster_name(_find_server_of(owner)) != config.api_cluster
+    return derive_cluster_name(_find_server_of(owner)) != config.api_cluster
 
 
 def select_host_of_cluster(

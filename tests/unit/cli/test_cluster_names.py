@@ -259,14 +259,32 @@ def test_commands_in_the_dashboard_select_the_cluster_that_is_open(home):
             assert format_cli_command("resume") == f"etcdtui {command} resume"
 
 
-def test_ssh_host_gets_the_stores_of_the_entry_that_has_discovered_it_or_is_named(home):
+def test_ssh_host_gets_the_stores_of_the_entry_that_has_discovered_it(home):
     write_clusters_toml(home, TWO_CLUSTERS)
     save_hosts(select_cluster(cluster="live"))
-    for config in (select_cluster(ssh="192.0.2.1"), select_cluster(ssh="master-0", cluster="live")):
+    for config in (select_cluster(ssh="192.0.2.1"), select_cluster(ssh="192.0.2.1", cluster="live")):
         assert (config.name, len(config.stores), len(config.hosts)) == ("live", 1, 1)
     assert not select_cluster(ssh="master-0").stores  # any cluster may have one
-    with pytest.raises(ConfigError):
-        select_cluster(ssh="192.0.2.1", cluster="stage")
+    for host, name in (("192.0.2.1", "stage"), ("192.0.2.9", "live")):
+        with pytest.raises(ConfigError, match=f"not known to be a host of {name}"):
+            select_cluster(ssh=host, cluster=name)
+
+
+def test_kubeconfig_beside_ssh_never_loses_the_stores_or_the_hosts_rule_silently(home, capsys):
+    entry = """
+[clusters.live]
+hosts = ["m1"]
+backups = { keep_on_hosts = { last = 5 } }
+stores = [{ name = "nas", kind = "directory", path = "/nas" }]
+"""
+    flags = {"ssh": "core@m1", "kubeconfig": str(home / "prod")}
+    write_clusters_toml(home, entry)
+    assert select_cluster(**flags).stores
+    write_clusters_toml(home, f'{entry}kubeconfig = ""\ncontext = "test"')
+    unsure = select_cluster(**flags)
+    assert not unsure.stores and unsure.backups.host_minimum == RetentionRule(count=5)
+    assert "--cluster live" in " ".join(capsys.readouterr().err.split())
+    assert select_cluster(**flags, cluster="live").stores
 
 
 def test_context_and_kubeconfig_flags_keep_separate_backup_directories(home):
