@@ -217,18 +217,45 @@ def find_cluster_config(options: argparse.Namespace) -> ClusterConfig | None:
         return None
 
 
-def list_backup_directories(options: argparse.Namespace) -> SearchDirectories:
+def find_unselected_backup(stamp: str, options: argparse.Namespace) -> Path | None:
+    """Return the directory of the only local backup with this stamp, if no option selects a cluster.
+
+    It is None for a backup in the directory of the cluster that is the default.
+    """
+    from etcdtui.stores.search import STAMP_PATTERN, find_local_backups
+
+    if list_cluster_options(options) or not STAMP_PATTERN.fullmatch(stamp) or os.path.exists(stamp):
+        return None
+    directories: list[Path] = []
+    with suppress(ConfigError):
+        directories = [cluster.backups.directory for cluster in _load_config(options).clusters]
+    try:
+        matches = find_local_backups(stamp, lambda: (*directories, *_list_default_directories()))
+    except ConfigError:
+        return None
+    found, *others = {match.directory for match in matches}
+    return None if others or directories == [found.parent] else found
+
+
+def _list_default_directories() -> tuple[Path, ...]:
+    from etcdtui.config.user import get_backups_directory
+
+    backups_root = get_backups_directory("").parent  # it has one directory for each cluster
+    return tuple(sorted(path for path in backups_root.glob("*") if path.is_dir()))
+
+
+def list_backup_directories(options: argparse.Namespace, reference: str) -> SearchDirectories:
     """Return the local backup directories of the selected cluster, or all of them if there is no cluster.
 
     The backups of two clusters may have the same time stamp. Raises ConfigError.
     """
     from etcdtui.cli.backup.shared_directories import list_shared_directories
-    from etcdtui.config.user import get_backups_directory
 
+    if backup := find_unselected_backup(reference, options):
+        return (backup.parent,)
     if config := find_cluster_config(options):
         return (config.backups.directory, *list_shared_directories(config, load_saved_inventory(config)))
-    backups_root = get_backups_directory("").parent  # it has one directory for each cluster
-    return tuple(sorted(path for path in backups_root.glob("*") if path.is_dir()))
+    return _list_default_directories()
 
 
 def make_cluster(config: ClusterConfig) -> Cluster:

@@ -84,7 +84,7 @@ def _run_extract_command(options: argparse.Namespace) -> int:
     source = resolve_last_to_path(options.backup, options)
     with (
         _unwind_on_termination(),
-        open_backup(source, lambda: list_backup_directories(options)) as (backup, snapshot),
+        open_backup(source, lambda: list_backup_directories(options, source)) as (backup, snapshot),
     ):
         _require_valid_snapshot(snapshot)
         with SnapshotReader(snapshot) as contents:

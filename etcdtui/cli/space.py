@@ -115,7 +115,7 @@ def _measure_backup(
     """Return the display path of the backup's snapshot and its space usage."""
     fetch_if_missing(source, options)
     source = resolve_last_to_path(source, options)
-    with open_backup(source, lambda: list_backup_directories(options)) as (backup, snapshot):
+    with open_backup(source, lambda: list_backup_directories(options, source)) as (backup, snapshot):
         return str(backup.display_path / snapshot.name), measure_snapshot_file(snapshot, progress)
 
 

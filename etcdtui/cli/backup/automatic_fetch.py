@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, TypeVar
 
 from etcdtui.advice_text import Advice
-from etcdtui.cli.cluster import find_cluster_config, list_backup_directories
+from etcdtui.cli.cluster import find_cluster_config, find_unselected_backup, list_backup_directories
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
 from etcdtui.cli.terminal_output import print_wrapped
 from etcdtui.errors import ConfigError, DamagedBackup, NeedsFetch, NotAllowed
@@ -35,11 +35,14 @@ def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
 
     if not STAMP_PATTERN.fullmatch(reference) or os.path.exists(reference):
         return
+    if backup := find_unselected_backup(reference, options):
+        print_wrapped(f"etcdtui: Using {sanitize(str(backup), 4000)}.", sys.stderr)
+        return
     if (config := find_cluster_config(options)) is None:
         return  # the command's own search says what is missing
     print_wrapped(f"etcdtui: Using {reference} of {sanitize(config.name)}.", sys.stderr)
     with suppress(ConfigError):
-        matches = find_local_backups(reference, lambda: list_backup_directories(options))
+        matches = find_local_backups(reference, lambda: list_backup_directories(options, reference))
         if not all(any(match.directory.glob(f"*{reference}*{PART_SUFFIX}")) for match in matches):
             return  # otherwise, a download was interrupted
     with open_cluster(config) as (cluster, operations):

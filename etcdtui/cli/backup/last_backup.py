@@ -9,8 +9,14 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
-from etcdtui.cli.cluster import find_cluster_config, list_backup_directories, load_cluster_config
+from etcdtui.cli.cluster import (
+    find_cluster_config,
+    find_unselected_backup,
+    list_backup_directories,
+    load_cluster_config,
+)
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
 from etcdtui.cli.terminal_output import print_wrapped
 from etcdtui.errors import ConfigError, NotAllowed
@@ -46,7 +52,12 @@ def resolve_last_to_path(argument: str, options: argparse.Namespace) -> str:
         _print_choice(view, backup)
         return require_local_snapshot(backup)
 
-    with open_cluster(load_cluster_config(options)) as (cluster, operations):
+    try:
+        config = load_cluster_config(options)
+    except ConfigError as error:
+        error.hint = Advice("Without a cluster, specify a file or a time stamp instead of last.", error.hint)
+        raise
+    with open_cluster(config) as (cluster, operations):
         return str(plan_after_fetch(operations, find_snapshot))
 
 
@@ -65,7 +76,7 @@ def name_cluster_of(argument: str, options: argparse.Namespace) -> dict[str, str
     from etcdtui.stores.search import STAMP_PATTERN
 
     is_file = os.path.exists(argument) or not (argument == LAST_BACKUP or STAMP_PATTERN.fullmatch(argument))
-    config = None if is_file else find_cluster_config(options)
+    config = None if is_file or find_unselected_backup(argument, options) else find_cluster_config(options)
     return {"cluster": config.name} if config else {}
 
 
@@ -109,6 +120,6 @@ def resolve_last_to_search(
     snapshot = Path(resolved)
     stamp = STAMP_PATTERN.search(snapshot.name)
     if resolved == argument or not stamp:
-        return resolved, lambda: list_backup_directories(options)
+        return resolved, lambda: list_backup_directories(options, argument)
     own_directory = SharedDirectory(snapshot.parent.parent, lambda directory: directory == snapshot.parent)
     return stamp[0], lambda: [own_directory]

@@ -77,7 +77,7 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
             return _report_results([result], metrics, names, as_json=options.json)
         return rehearse_backups(
             source,
-            lambda: list_backup_directories(options),
+            lambda: list_backup_directories(options, options.what),
             options.etcd_dir,
             metrics,
             as_json=options.json,

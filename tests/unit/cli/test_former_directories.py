@@ -47,7 +47,7 @@ def save_members(name):
 
 
 def find_stamp(stamp, **flags):
-    return find_local_backups(stamp, lambda: list_backup_directories(argparse.Namespace(**flags)))
+    return find_local_backups(stamp, lambda: list_backup_directories(argparse.Namespace(**flags), stamp))
 
 
 def test_backup_in_a_shared_directory_is_found_only_if_it_has_the_selected_clusters_members(tmp_path):
@@ -58,8 +58,22 @@ def test_backup_in_a_shared_directory_is_found_only_if_it_has_the_selected_clust
     assert len(find_stamp(OURS, cluster="live")) == 1
     with pytest.raises(ConfigError):
         find_stamp(THEIRS, cluster="live")
+
+
+@pytest.mark.parametrize("clusters", ["[clusters.live]", "[clusters.live]\n[clusters.stage]"])
+def test_stamp_needs_no_selected_cluster_while_only_one_local_backup_has_it(tmp_path, clusters, rehearsed):
+    write_clusters_toml(tmp_path, clusters)
+    assert main.main(["rehearse", THEIRS]) == 0 and rehearsed == [f"snapshot_{THEIRS}.db"]
+    get_backups_directory("other").mkdir()
+    write_local_copy(get_backups_directory("other"), THEIRS, RECORDED_VERSIONS[0], cluster="other")
     with pytest.raises(ConfigError):
         find_stamp(THEIRS)
+
+
+def test_last_without_a_cluster_offers_a_file_or_a_stamp(monkeypatch, capsys):
+    monkeypatch.delenv("KUBECONFIG")
+    assert main.main(["verify", "last"]) != 0
+    assert "a file or a time stamp" in " ".join(capsys.readouterr().err.split())
 
 
 def test_old_backup_directory_is_read_with_a_warning_while_the_clusters_members_are_unknown(capsys):
