@@ -107,14 +107,15 @@ class RecoverRequest:
             source = find_recovery_source(view, self.backup)
             return source, read_scope(source, choice)
         require_proposed_backup(view)
-        wanted, searched = sanitize(self.namespace) or "these objects", list[str]()
+        names = " in ".join(filter(None, (self.object_filter, self.namespace)))
+        wanted, searched = sanitize(names) or "these objects", list[str]()
         for backup in iter_backups_to_search(view):
             # An older local backup must not stand in for it, and a typo must not download every backup.
             if searched and find_local_backup(view, backup.stamp) is None:
                 raise NotAllowed(
                     f"No backup from {searched[-1]} on has {wanted}. "
                     f"The one before, {describe_backup(backup)}, has to be fetched first.",
-                    Advice("Check the name, or search it too:", f":recover {wanted} {backup.stamp}"),
+                    Advice("Check the name, or try again once it is here.", make_fetch_refusal(backup).hint),
                     code=Refusal.DATA_MISSING,
                 )
             source = find_recovery_source(view, backup.stamp)
