@@ -243,7 +243,9 @@ async def test_failed_host_scan_shows_its_error_on_the_page_and_any_scan_can_be_
 
 
 async def test_advice_for_a_healthy_cluster_offers_to_recover_deleted_objects(tmp_path: Path) -> None:
-    cluster = FakeClusterWithKeys(make_view_with_backups(tmp_path))
+    view = make_view_with_backups(tmp_path)
+    # The first host has a newer backup, which would be fetched first.
+    cluster = FakeClusterWithKeys(replace(view, hosts=(views.make_healthy_view().hosts[0], *view.hosts[1:])))
     async with drive_app(
         cluster=cluster, procedures=fakes.FakeProcedures(survey_result=make_healthy_survey())
     ) as driver:

@@ -77,6 +77,7 @@ def _run_in_shell(etcdtui, command):
         "load_cluster_config": lambda options: etcdtui.monitor.config,
         "open_cluster": lambda config: nullcontext((etcdtui.monitor, etcdtui.operations)),
         "print_refusal": _raise_error,
+        "print_cluster_name": lambda *_: None,
     }
     with ExitStack() as patches:
         patches.enter_context(patch.object(etcdtui.operations, "plan", _request_plan))
