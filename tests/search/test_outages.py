@@ -192,7 +192,7 @@ def test_replacement_that_does_not_resume_the_pool_is_a_violation(trials, monkey
     case = parse_case("replace-metal-same,4.19,3,ssh,resume,1,died-in-update")
     result = trials.run(case)
     assert result.outcome is Outcome.FINISHED, format_failure(result)
-    monkeypatch.setattr(pool_steps, "_check_must_stay_paused", lambda pool: lambda context: PASSED)
+    monkeypatch.setattr(pool_steps, "_check_must_stay_paused", lambda *_: lambda context: PASSED)
     assert "finished with the pool" in trials.run(case).signature
 
 

@@ -502,7 +502,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         outage=get_planned_outage(decision),
         conditions=make_conditions(decision, steps),
         watch=make_quorum_watch(decision),
-        release_pauses=partial(pool_steps.release_pools, decision),
+        release_pauses=partial(pool_steps.release_pools, decision, steps),
         retired_hosts=tuple(
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE
         ),

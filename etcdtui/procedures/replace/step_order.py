@@ -89,7 +89,7 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     deleted_secrets = {name for decision in decisions for name in decision.platform.secrets}
     steps += rejoin_steps.make_health_steps(last, deleted_secrets)
     steps += node_steps.make_static_pods_steps(decisions)
-    steps += (pool_steps.make_resume_step(pool, replacement.pause_mark) for pool in replacement.paused_pools)
+    steps += (pool_steps.make_resume_step(pool, replacement) for pool in replacement.paused_pools)
     steps.append(make_report_step(decisions))
     steps = [add_backup_risks(step, replacement) for step in _group_pauses(steps)]
     if first.merges_questions:

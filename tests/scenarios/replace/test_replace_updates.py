@@ -88,7 +88,7 @@ def test_declined_removal_leaves_the_run_open_while_an_update_is_waiting(simulat
 
 @CI
 @pytest.mark.parametrize("is_update_waiting", [False, True])
-def test_abandoning_resumes_the_pool_or_leaves_that_to_the_next_replacement(simulate, is_update_waiting):
+def test_abandoning_after_the_removal_leaves_the_pause_to_the_next_replacement(simulate, is_update_waiting):
     cluster, etcdtui = simulate(lose_node_without_update)
     outage = watch_quorum(cluster)
     etcdtui.run(etcdtui.prepared, make_user().leave_at("old node", StepState.DONE))
@@ -96,11 +96,19 @@ def test_abandoning_resumes_the_pool_or_leaves_that_to_the_next_replacement(simu
         cluster.start_pool_update()
     assert read_pool(etcdtui) == (True, True)
     etcdtui.operations.abandon(*etcdtui.operations.list_interrupted_runs(), "It takes too long.")
-    assert read_pool(etcdtui) == (is_update_waiting, is_update_waiting)
+    assert read_pool(etcdtui) == (True, True)
     _, colleague = simulate.start_on(cluster)
     colleague.wait(10)
     colleague.complete(colleague.plan(ReplaceRequest(node=NODE_3)), make_user())
     assert read_pool(colleague) == (False, False) and not outage
+
+
+@CI
+def test_abandoning_before_the_removal_resumes_the_pool(simulate):
+    _, etcdtui = simulate(lose_node_without_update)
+    etcdtui.run(etcdtui.prepared, make_user().leave_at("pause pool", StepState.DONE))
+    etcdtui.operations.abandon(*etcdtui.operations.list_interrupted_runs(), "The host may come back.")
+    assert read_pool(etcdtui) == (False, False)
 
 
 @CI

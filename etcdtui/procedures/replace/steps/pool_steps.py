@@ -1,8 +1,8 @@
 """Keeps the machine config pools paused while voters are missing or restarting.
 
 A spare vote is not enough, because each change of members starts a rollout, which does not wait for a drained
-node. Every end of the run resumes the pools, unless an update is waiting that quorum cannot afford yet. The
-pause then keeps its mark, by which the next replacement takes it over and `status` reports it.
+node. Every end of the run resumes the pools, unless it leaves no vote spare, or an update is waiting that
+quorum cannot afford yet. The pause then keeps its mark, by which the next replacement and `status` know it.
 """
 
 from __future__ import annotations
@@ -42,6 +42,7 @@ from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, make_si
 
 MASTER_POOL = "master"
 POLL_TIMEOUT = 10.0
+_TAKES_VOTE = Effect.POWERS_OFF_HOST | Effect.STOPS_ETCD | Effect.REMOVES_MEMBER | Effect.DELETES_MACHINE
 
 
 def can_release_update(decisions: Sequence[ReplaceDecision]) -> bool:
@@ -89,7 +90,8 @@ def make_pause_step(pool: str, mark: str) -> Step:
     )
 
 
-def make_resume_step(pool: str, mark: str) -> Step:
+def make_resume_step(pool: str, replacement: Replacement) -> Step:
+    mark = replacement.pause_mark
     write = plan_write(pool, mark, paused=False)
     return Step(
         key=_make_key("resume", pool),
@@ -99,7 +101,7 @@ def make_resume_step(pool: str, mark: str) -> Step:
         action=make_single_write(write, _check_released(pool)),
         effects=Effect.RESUMES_UPDATE,
         already_done=_check_released(pool),
-        skip_if=_check_must_stay_paused(pool),
+        skip_if=_check_must_stay_paused(pool, replacement),
         changes=(),
         undoes=_make_key("pause", pool),
     )
@@ -144,7 +146,7 @@ def _check_released(context: StepContext, name: str) -> CheckResult:
 
 
 @deferred
-def _check_must_stay_paused(context: StepContext, name: str) -> CheckResult:
+def _check_must_stay_paused(context: StepContext, name: str, replacement: Replacement) -> CheckResult:
     pool = _fetch_pool(context, name)
     if pool is None:
         return CheckResult(True, "the cluster has no such pool.")
@@ -152,9 +154,16 @@ def _check_must_stay_paused(context: StepContext, name: str) -> CheckResult:
         return CheckResult(True, "this run has not paused it.")
     health = assess_cluster(context.view()).health
     is_missing = bool(health.expected_members) or 0 < health.quorum.voters < USUAL_NODE_COUNT
+    is_at_risk = pool.updating or _lacks_spare_vote(context.view(), replacement)
     return CheckResult(
-        pool.paused and pool.updating and is_missing, "its update has to wait until all members are there."
+        pool.paused and is_missing and is_at_risk, "updates have to wait until all members are there."
     )
+
+
+def _lacks_spare_vote(view: ClusterView, replacement: Replacement) -> bool:
+    """A retirement is meant to leave fewer votes, so no later run would end its pause."""
+    is_retirement = not any(member.needs_successor for member in replacement.members)
+    return not is_retirement and not assess_cluster(view).health.quorum.fault_tolerance
 
 
 def _can_node_reboot(view: ClusterView) -> bool:
@@ -171,17 +180,24 @@ def check_update_can_resume(context: StepContext, names: Sequence[str]) -> Check
     return CheckResult(False, message, code=Refusal.QUORUM_AT_RISK)
 
 
-def release_pools(replacement: Replacement, cluster: ClusterAccess, history: RunHistory) -> bool:
+def release_pools(
+    replacement: Replacement, steps: Sequence[Step], cluster: ClusterAccess, history: RunHistory
+) -> bool:
     """Resume the pools of a run that ends early, and return whether none is left. Raises EtcdTuiError."""
     mark, is_complete = replacement.pause_mark, True
+    has_taken_vote = any(
+        history.get_step(step.key).has_started for step in steps if step.effects & _TAKES_VOTE
+    )
     for name in replacement.paused_pools:
         pause, resume = (history.get_step(_make_key(verb, name)) for verb in ("pause", "resume"))
         pool = _fetch_pool(cluster, name) if pause.has_started and not resume.succeeded else None
         if pool is None or pool.pause_mark != mark:
             continue
-        if pool.paused and pool.updating and not is_settled(cluster.refresh_view(POLL_TIMEOUT)):
-            is_complete = False
-            continue
+        if pool.paused and (pool.updating or has_taken_vote):
+            view = cluster.refresh_view(POLL_TIMEOUT)
+            if not is_settled(view) if pool.updating else _lacks_spare_vote(view, replacement):
+                is_complete = False
+                continue
         write = plan_write(name, mark, paused=False)
         cluster.get_api_client().patch(write.path, write.body)
     return is_complete
