@@ -493,6 +493,15 @@ def test_prune_without_a_retention_rule_names_the_default_of_the_hosts(tmp_path:
     assert plan.summary == (("Hosts", "keep the newest 2, and all that have no copy off the cluster"),)
 
 
+def test_minimum_for_the_hosts_widens_their_default_even_after_a_resume(tmp_path: Path) -> None:
+    context = FakePruneContext(tmp_path)
+    context.write_backups(STAMPS)
+    with_flags = replace(context.backup_locations, host_minimum=RetentionRule(daily=4))
+    resumed = rebuild_from_record(prune_plan.plan_prune(context.view(), with_flags, procedure_id="prune-4"))
+    run_procedure(resumed, Journal(tmp_path / "journal"), UserAnswer(UserChoice.PROCEED), context=context)
+    assert context.remaining_stamps["host"] == STAMPS[:4]
+
+
 def test_resumed_prune_uses_the_rules_that_it_started_with(cluster: FakePruneContext, tmp_path: Path) -> None:
     original = prune_plan.plan_prune(cluster.view(), cluster.backup_locations, procedure_id="prune-5")
     store = replace(cluster.backup_locations.stores[0], rule=RetentionRule(count=1))
