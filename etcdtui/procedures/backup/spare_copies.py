@@ -46,7 +46,10 @@ def find_unspared_copies(
         unspared = [
             copy for copy in expired if not _stays_off_cluster(backups[get_copy_key(copy)], leaving_keys)
         ]
-        reason = "no verified copy stays off the cluster. To remove them anyway, set keep_on_hosts and use --cluster"
+        reason = (
+            "no verified copy stays off the cluster. "
+            "To remove them anyway, set keep_on_hosts and prune with --cluster"
+        )
     if not unspared:
         return [], ""
     count = format_count(len(unspared), "old backup")

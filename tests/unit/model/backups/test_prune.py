@@ -495,7 +495,7 @@ def test_prune_without_a_retention_rule_names_the_default_of_the_hosts(tmp_path:
 
 def test_minimum_for_the_hosts_widens_their_default_even_after_a_resume(tmp_path: Path) -> None:
     context = FakePruneContext(tmp_path)
-    context.write_backups(STAMPS)
+    context.write_backups(STAMPS, etcd_version="3.5.21")
     with_flags = replace(context.backup_locations, host_minimum=RetentionRule(daily=4))
     resumed = rebuild_from_record(prune_plan.plan_prune(context.view(), with_flags, procedure_id="prune-4"))
     run_procedure(resumed, Journal(tmp_path / "journal"), UserAnswer(UserChoice.PROCEED), context=context)
