@@ -270,7 +270,7 @@ class MachineSetFacts:
     fault: str = ""
 
 
-PAUSE_MARK = "etcdtui/paused-by"  # an annotation that tells a replacement's pause from somebody else's
+PAUSE_MARK = "etcdtui/paused-by"  # an annotation that tells a run's pause from somebody else's
 
 
 @dataclass(frozen=True, slots=True)
@@ -289,7 +289,7 @@ class PoolFacts:
     degraded: bool = False
     updating_since: float = field(default=0.0, compare=False)
     report: str = field(default="", compare=False)  # the message of its most serious condition
-    pause_mark: str = ""  # the stamp of the replacement that has paused it
+    pause_mark: str = ""  # the stamp of the run that has paused it
 
 
 @dataclass(frozen=True, slots=True)

@@ -112,6 +112,19 @@ def test_abandoning_before_the_removal_resumes_the_pool(simulate):
 
 
 @CI
+def test_pause_under_the_mark_of_an_earlier_run_ends_only_with_consent(simulate):
+    cluster, etcdtui = simulate(lose_node_without_update)
+    etcdtui.run(etcdtui.prepared, make_user().leave_at("old node", StepState.DONE))
+    etcdtui.operations.abandon(*etcdtui.operations.list_interrupted_runs(), "It takes too long.")
+    for paused in (False, True):
+        cluster.set_pool_paused(paused=paused)
+        etcdtui.wait(10)
+    user = make_user().answers("resume pool", UserChoice.NO)
+    assert etcdtui.run(etcdtui.plan(ReplaceRequest(node=NODE_3)), user).ending is Ending.DONE
+    assert cluster.is_pool_paused
+
+
+@CI
 def test_abandoning_leaves_the_pause_of_somebody_else(simulate):
     cluster, etcdtui = simulate(lose_node_without_update)
     cluster.set_pool_paused(paused=True)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotFound
@@ -34,11 +35,12 @@ from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import ClusterAccess, Step, StepContext, Write
+from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Step, StepContext, Write
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
 from etcdtui.procedures.replace.outage import list_deleted_nodes, list_remaining_voters
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, make_single_write
+from etcdtui.procedures.states import GateKind
 
 MASTER_POOL = "master"
 POLL_TIMEOUT = 10.0
@@ -81,10 +83,10 @@ def make_pause_step(pool: str, mark: str) -> Step:
         key=_make_key("pause", pool),
         title=f"Pause the {pool} pool",
         explanation="An update of the nodes would reboot a needed voter. The last step resumes it.",
-        action=make_single_write(write, _check_held(pool, mark)),
+        action=make_single_write(write, _check_held(pool)),
         effects=Effect.PAUSES_UPDATE,
         skip_if=_check_pool_absent(pool),
-        already_done=_check_held(pool, mark),
+        already_done=_check_held(pool),
         changes=(StepChange(f"the {pool} pool is paused", undo),),
         skippable=False,
     )
@@ -99,12 +101,23 @@ def make_resume_step(pool: str, replacement: Replacement) -> Step:
         explanation="If an update is waiting, it then reboots one node at a time.",
         phase=FINAL_PHASE,
         action=make_single_write(write, _check_released(pool)),
+        make_gate=partial(_ask_about_earlier_pause, pool, mark),
+        needs_screen=True,
         effects=Effect.RESUMES_UPDATE,
         already_done=_check_released(pool),
         skip_if=_check_must_stay_paused(pool, replacement),
         changes=(),
         undoes=_make_key("pause", pool),
     )
+
+
+def _ask_about_earlier_pause(name: str, mark: str, context: StepContext) -> Gate:
+    """A mark outlasts a resumption by hand, so another run's mark may be on the administrator's pause."""
+    pool = _fetch_pool(context, name)
+    if pool is None or not pool.paused or pool.pause_mark in ("", mark):
+        return Gate()
+    prompt = f"An earlier run paused the {name} pool. Resume it, unless it is now paused on purpose?"
+    return Gate(GateKind.CONFIRM, prompt=prompt, optional=True, action="Resume")
 
 
 def plan_write(pool: str, mark: str, *, paused: bool) -> Write:
@@ -127,11 +140,10 @@ def _check_pool_absent(context: StepContext, name: str) -> CheckResult:
 
 
 @deferred
-def _check_held(context: StepContext, name: str, mark: str) -> CheckResult:
-    """An earlier replacement's pause gets this one's mark. Somebody else's gets none."""
+def _check_held(context: StepContext, name: str) -> CheckResult:
     pool = _fetch_pool(context, name)
-    is_held = pool is None or (pool.paused and (not mark or pool.pause_mark in ("", mark)))
-    return CheckResult(is_held, f"The {name} pool is {'paused' if is_held else 'not paused by this run'}.")
+    is_held = pool is None or pool.paused
+    return CheckResult(is_held, f"The {name} pool is {'' if is_held else 'not '}paused.")
 
 
 @deferred
@@ -223,7 +235,7 @@ def check_no_update_waiting(context: StepContext, replacement: Replacement) -> C
     if isinstance(pools, Unknown) and any(node.update for node in get_seen(nodes, ())):
         waiting = [MASTER_POOL]
     for pool in waiting:
-        if _check_held(pool, "")(context).allowed:
+        if _check_held(pool)(context).allowed:
             continue
         message = Advice(
             f"An update of the {pool} pool is waiting, and would reboot a voter once the old node is "
