@@ -112,3 +112,16 @@ def test_api_servers_that_keep_running_must_have_the_keys_too(simulate, install_
     finished = etcdtui.run(etcdtui.plan_restore(), User() if is_rotated else leave_after(VERIFY))
     assert ("lacks a key of this encrypted data" in finished.message) is is_rotated
     assert list_host_changes(cluster) == []
+
+
+def test_keys_of_an_api_server_that_cannot_be_read_do_not_block_the_restore(simulate, install_keys):
+    cluster, etcdtui = simulate(release="4.19")
+    install_keys(NEW_KEY)
+    put_encrypted(cluster, SAMPLE_KEY.decode())
+    etcdtui.take_backup()
+    plan = etcdtui.plan_restore()
+    files = cluster.hosts[plan.decision.recovery.host].files
+    for path in [path for path in files if "/kube-scheduler-pod-" in path]:
+        del files[path]
+    etcdtui.run(plan, leave_after(VERIFY))
+    assert "The API server's keys were not tried" in etcdtui.user.messages[VERIFY]

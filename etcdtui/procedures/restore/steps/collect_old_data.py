@@ -74,10 +74,10 @@ def _collect_old_data(
         (*old_data.archives, current_resources),
         partial(database_copies.collect_archive, context, report, decision, (verified, facts)),
     )
-    if keys_note:
-        database_copies.require_api_server_keys(context, report, decision, (verified, facts))
     backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, archive)
     warnings = _list_data_warnings(context, facts, old_data.last_revision)
+    if keys_note:
+        warnings.append(database_copies.require_api_server_keys(context, report, decision, (verified, facts)))
     if resources is current_resources:
         warnings.append("The static pods' old files are gone or unusable, so the current ones are used.")
     note = database_copies.describe_verification(context, decision, source, facts.revision)

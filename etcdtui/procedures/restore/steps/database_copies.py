@@ -131,10 +131,13 @@ def _try_keys(
 
 def require_api_server_keys(
     context: StepContext, report: Reporter, decision: RestoreDecision, database: tuple[OldFile, SnapshotFacts]
-) -> None:
-    """From 4.18, the API servers keep their own keys, whatever the archive has. Raises NotAllowed."""
+) -> str:
+    """From 4.18, the API servers keep their own keys, whatever the archive has. Raises NotAllowed.
+
+    Return a warning if their files cannot be read, because the restore may be needed for that very reason.
+    """
     if not decision.etcd_only:
-        return
+        return ""
     host = decision.recovery.host
     save_resources(decision)(context, report)
     with TemporaryDirectory() as directory:
@@ -147,7 +150,9 @@ def require_api_server_keys(
                 lambda archive, _: _try_keys(context, decision, database, archive),
                 "keys",
             )
-        except (MissingKeys, NotFound) as error:
+        except NotFound:
+            return f"The API server's keys were not tried: the pods' files on {host} could not be packed."
+        except MissingKeys as error:
             raise NotAllowed(
                 f"The API server on {host} lacks a key of this encrypted data, and the restore script does "
                 "not install the archive's. Nothing was stopped.",
@@ -155,6 +160,7 @@ def require_api_server_keys(
                 f"the archive's kube-apiserver files and manifest on {host}, and plan again.",
                 code=Refusal.BAD_BACKUP,
             ) from error
+    return ""
 
 
 def is_verified_in_place(decision: RestoreDecision, file: OldFile) -> bool:

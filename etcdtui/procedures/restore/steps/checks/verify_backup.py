@@ -35,7 +35,14 @@ from etcdtui.procedures.backup.verification import (
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.procedure import Gate, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+    pass_with_warnings,
+)
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.acceptance import find_identity_risk, find_release_risk
 from etcdtui.procedures.restore.chosen_backup import COLLECTED_BACKUP_FACT, COUNTED_FACT, locate_local_backup
@@ -155,15 +162,22 @@ def _fetch_and_verify(context: StepContext, report: Reporter, decision: RestoreD
         record_verification(backup.listed_files, result, download=snapshot)
     assert result.snapshot.facts is not None and result.resources is not None
     verdict = f"{result.snapshot.format_verdict(get_hint_style())} {result.resources.verdict}"
+    warning = ""
     if result.snapshot.facts.may_be_encrypted:
         try:
             verdict = f"{verdict} {require_keys(snapshot, archive)}".rstrip()
         except MissingKeys as error:
             return _reject_pair(backup, error)
-        require_api_server_keys(
+        warning = require_api_server_keys(
             context, report, decision, (OldFile("", str(snapshot)), result.snapshot.facts)
         )
-    return _compare_with_plan(context, decision, result.snapshot.facts, _describe_files(result), verdict)
+    return _compare_with_plan(
+        context,
+        decision,
+        result.snapshot.facts,
+        _describe_files(result),
+        pass_with_warnings(verdict, warning),
+    )
 
 
 @deferred_work
@@ -189,13 +203,12 @@ def _verify_on_host(context: StepContext, report: Reporter, decision: RestoreDec
     except DamagedDatabase as error:
         damage = f"The backup on {backup.host} is NOT good. {error.message}"
         return _reject_copy(context, report, backup, damage)
-    if keys_note:
-        require_api_server_keys(context, report, decision, database)
+    warning = require_api_server_keys(context, report, decision, database) if keys_note else ""
     verdict = (
         f"{backup.snapshot.name} on {backup.host} has a valid checksum and structure, at revision "
         f"{format_number(checked.facts.revision)}. Its entries were not checked. {keys_note}"
     ).rstrip()
-    return _compare_with_plan(context, decision, checked.facts, files, verdict)
+    return _compare_with_plan(context, decision, checked.facts, files, pass_with_warnings(verdict, warning))
 
 
 def _compare_with_plan(
@@ -203,7 +216,7 @@ def _compare_with_plan(
     decision: RestoreDecision,
     facts: SnapshotFacts,
     files: tuple[ManifestFile, ...],
-    verdict: str,
+    verdict: CheckResult,
 ) -> CheckResult:
     """Check an intact backup against the cluster, and pass on its facts if the plan had to do without."""
     backup = decision.backup
@@ -214,7 +227,7 @@ def _compare_with_plan(
         message = Advice(f"{backup.snapshot.name} will not be restored. {origin.evidence}", advice)
         return CheckResult(False, message, code=Refusal.OTHER_CLUSTER)
     if backup.is_verified:
-        return CheckResult(True, verdict)
+        return verdict
     if backup.revision not in (0, facts.revision, facts.last_revision):
         return CheckResult(
             False,
@@ -239,7 +252,7 @@ def _compare_with_plan(
             _list_risks(decision, cluster, origin, facts), enc_hook=encode_as_text
         ),
     }
-    return CheckResult(True, verdict, step_facts)
+    return CheckResult(True, verdict.reason, {**verdict.facts, **step_facts})
 
 
 def _identify_cluster(context: StepContext, decision: RestoreDecision) -> RunningCluster:
