@@ -1,11 +1,15 @@
 """Restored data can be older than the hosts, and clusters.toml can list a host that has left."""
 
+from dataclasses import replace
 from functools import partial
 
 import pytest
 
 from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.procedures.engine.checks import RunContext
+from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.replace.guard_reminder import GuardRequest
+from etcdtui.procedures.restore.steps.former_nodes import _list_hostless
 from etcdtui.procedures.states import StepState, UserChoice
 from tests.search.by_hand import approve_requests
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -107,6 +111,20 @@ def test_restore_without_a_spare_vote_leaves_the_pool_paused_and_says_so(simulat
     etcdtui.wait(60)
     finished = etcdtui.complete(etcdtui.plan_restore())
     assert cluster.is_pool_paused and any("pool is paused" in task.message for task in finished.tasks)
+
+
+@pytest.mark.parametrize("is_address", [True, False], ids=["by address", "by alias"])
+def test_node_of_a_host_that_is_off_is_kept_although_its_name_is_unknown(simulate, is_address):
+    _, etcdtui = simulate(back_up)
+    decision, nodes = etcdtui.plan_restore().decision, etcdtui.wait(10).platform.nodes
+    *others, last = decision.others
+    node = next(node for node in nodes if node.name == last.node)
+    name = node.address if is_address else "rack-7"
+    off = replace(last, host=name, node=name, client_url="", reached=False)
+    former = replace(node, name="former", address="192.0.2.99")
+    context = RunContext(etcdtui.monitor, RunHistory())
+    hostless = _list_hostless(context, replace(decision, others=(*others, off)), [*nodes, former])
+    assert hostless == ([former] if is_address else [])
 
 
 def list_retired_host(cluster, etcdtui):

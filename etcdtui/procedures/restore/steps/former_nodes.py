@@ -84,8 +84,9 @@ def _replace_former_nodes(context: StepContext, report: Reporter, decision: Rest
     deletions = [plan_deletion_by_uid(f"{NODES_PATH}/{node.name}", node.uid) for node in former]
     send_writes(context, report, lambda _: deletions)
 
+    hosts = (*decision.stopped_nodes, *decision.missing_nodes)
     deleted = [sanitize(node.name) for node in former]
-    messages = [f"Deleted: {join_with_and(deleted)}." if deleted else "No node is from a replaced host."]
+    messages = [f"Deleted: {join_with_and(deleted)}." if deleted else "No node was deleted."]
     facts: dict[str, object] = {_DELETED_FACT: deleted, PAUSED_FACT: paused}
     messages += (f"The {name} pool is paused." for name in paused)
     kept = [node for node in nodes if node not in former]
@@ -96,8 +97,14 @@ def _replace_former_nodes(context: StepContext, report: Reporter, decision: Rest
             return restart
         messages.append(restart.reason)
         facts |= restart.facts
-    warnings = (
+    warnings = [
         f"{sanitize(node.name)} is Ready, but its host is unknown." for node in hostless if node.ready
+    ]
+    warnings += (
+        f"{host.host} matches no node, so every node without a known host is kept."
+        for host in decision.missing_nodes
+        if not _list_nodes_of_off_host(context, host, nodes)
+        and any(not any(_is_of(node, other) for other in hosts) for node in nodes)
     )
     result = pass_with_warnings(" ".join(messages), *warnings)
     return CheckResult(True, result.reason, {**result.facts, **facts})
@@ -106,18 +113,28 @@ def _replace_former_nodes(context: StepContext, report: Reporter, decision: Rest
 def _list_hostless(
     context: StepContext, decision: RestoreTargets, nodes: Sequence[NodeFacts]
 ) -> list[NodeFacts]:
-    """The name of a host that is off may be a guess, so its address counts too."""
+    """List none while a host that is off matches no Node, because any of them may be that host's."""
+    off_nodes = [_list_nodes_of_off_host(context, host, nodes) for host in decision.missing_nodes]
+    if not all(off_nodes):
+        return []
     # While the run was interrupted, a new host may have registered.
     restored_at = context.get_step_history(step_keys.SCRIPT).reached_at or context.now()
-    hosts = (*decision.stopped_nodes, *decision.missing_nodes)
-    off_addresses = {urlsplit(host.client_url).hostname for host in decision.missing_nodes}
     return [
         node
         for node in nodes
         if node.created_at < restored_at
-        and node.address not in off_addresses
-        and not any(_is_of(node, host) for host in hosts)
+        and not any(node in matches for matches in off_nodes)
+        and not any(_is_of(node, host) for host in decision.stopped_nodes)
     ]
+
+
+def _list_nodes_of_off_host(
+    context: StepContext, host: ControlPlaneNode, nodes: Sequence[NodeFacts]
+) -> list[NodeFacts]:
+    """Its name may be a guess, so its addresses count too."""
+    configured = (other.address for other in context.view().hosts if other.name == host.host)
+    addresses = {host.host, urlsplit(host.client_url).hostname, *configured} - {""}
+    return [node for node in nodes if _is_of(node, host) or node.address in addresses]
 
 
 def _is_of(node: NodeFacts, host: ControlPlaneNode) -> bool:
