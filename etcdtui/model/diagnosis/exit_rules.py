@@ -28,14 +28,13 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_conditions import describe_disk_contents
-from etcdtui.model.diagnosis.moved_data import account_for_moved_data
+from etcdtui.model.diagnosis.moved_data import MAX_NEW_DATABASE_BYTES, account_for_moved_data
 from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_configuration, check_mount
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import format_count, format_duration, join_with_and
 
-_MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a database far smaller than this.
 _MAX_BACKOFF_SECONDS = 330.0  # The kubelet waits up to 5 minutes before a restart.
 _MIN_PROBE_KILLS = 2
 _MIN_PROBE_RECOVERY_SECONDS = 300.0  # A failing probe takes minutes to stop etcd.
@@ -165,7 +164,7 @@ def _compare_with_data_directory(
         )
     # A large database with at most one WAL file was not wiped: it has lost only its write-ahead log. etcd
     # then acts as a new member and may start a new log.
-    if (data.database_size or 0) > _MAX_NEW_DATABASE_BYTES and data.wal_files in (0, 1):
+    if (data.database_size or 0) > MAX_NEW_DATABASE_BYTES and data.wal_files in (0, 1):
         return replace(
             diagnosis, cause=Cause.DATA_DAMAGED, summary=f"{subject}: its write-ahead log is missing"
         )

@@ -319,7 +319,6 @@ def _find_moved_data(sections: _Sections, layout: Layout, now: float | None, *, 
     An old one is taken for a forgotten copy, unless it is in /tmp and etcd has had no manifest to run since.
     """
     data_path = layout.resolve(layout.data)
-    may_be_old = not has_manifest
     for line in reversed(sections.get("database", ())):
         written, _, path = line.partition(" ")
         written_at = _parse_number(written)
@@ -329,9 +328,9 @@ def _find_moved_data(sections: _Sections, layout: Layout, now: float | None, *, 
         is_recent = now - written_at <= MAX_MOVED_DATA_AGE_SECONDS
         suffix = directory.removeprefix(data_path)
         if _SUPERSEDED_DATA_PATTERN.fullmatch(suffix):
-            may_be_old = False  # etcd has run since the remaining ones
-        elif suffix != "/member" and (
-            is_recent or (may_be_old and directory == layout.resolve(TMP_DATA_PATH))
+            return ""  # etcd has run since the remaining ones
+        if suffix != "/member" and (
+            is_recent or (not has_manifest and directory == layout.resolve(TMP_DATA_PATH))
         ):
             return sanitize(directory, 200)
     return ""

@@ -36,6 +36,22 @@ def test_no_restore_is_recommended_while_a_majority_has_its_data_in_tmp(simulate
     assert not advice.recommends_restore and "/tmp/etcd" in advice.reason
 
 
+def test_unread_recovery_host_is_checked_before_data_is_moved_back(simulate):
+    cluster, etcdtui = simulate()
+    move_to_tmp(cluster, NODE_2, NODE_3)
+
+    def list_steps():
+        etcdtui.wait(120)
+        steps = assess_cluster(diagnose_members(etcdtui.monitor)).next_steps
+        return [step for step in steps if step.problem is Cause.DATA_MOVED]
+
+    assert ["First check" in step.message for step in list_steps()] == [False, False]
+    inject(cluster, "off", NODE_1)
+    assert [f"First check {NODE_1}" in step.message and "mv" in step.command for step in list_steps()] == [
+        True
+    ] * 2
+
+
 def test_data_in_tmp_on_the_last_host_is_offered_as_the_survivor(simulate):
     cluster, etcdtui = simulate()
     inject(cluster, "machine gone", NODE_2, NODE_3)

@@ -160,6 +160,15 @@ def test_files_that_the_documented_restore_has_moved_are_found_at_any_age(tmp_pa
 
 
 @needs_linux
+def test_recent_data_in_tmp_is_not_offered_beside_a_newer_superseded_database(tmp_path):
+    for directory in ("tmp/etcd", "var/lib/etcd-backup"):
+        write_file(tmp_path / directory / "member/snap/db", "data")
+    older = tmp_path / "tmp/etcd/member/snap/db"
+    os.utime(older, (older.stat().st_mtime - 600,) * 2)
+    assert not collect_evidence(tmp_path).moved_data
+
+
+@needs_linux
 def test_link_in_tmp_is_not_taken_for_moved_data(tmp_path):
     write_file(tmp_path / "tmp/planted/member/snap/db", "data")
     (tmp_path / "tmp/etcd").symlink_to("planted")
