@@ -20,7 +20,7 @@ from etcdtui.monitoring.state_directory.state_files import write_json_atomically
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
 
-MAX_AGE_SECONDS = 7200.0  # after the probation; by then, crashes that go on have left new evidence
+MAX_AGE_SECONDS = 3600.0  # after the probation; by then, crashes that go on have left new evidence
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +49,8 @@ class CrashMemory:
     def add_to(self, member_id: int, probe: MemberProbeResult) -> MemberProbeResult:
         """Return the probe, which may be unfinished, with what earlier ones have shown."""
         record = self._recall(member_id, probe.started_at)
+        if _measure_run_since(probe, record.seen_at) >= max(record.probation, 2 * record.loop_run):
+            record = _Record()
         return replace(probe, earlier_loop_run=record.loop_run, earlier_probation=record.probation)
 
     def record(self, view: ClusterView, member_id: int, probe: MemberProbeResult) -> MemberProbeResult:
@@ -59,9 +61,10 @@ class CrashMemory:
             return informed
         durations = assessment.measure_crashes(row, informed)
         # A probe that only repeats what it was given must not make that any younger.
-        is_changed = durations != (informed.earlier_loop_run, informed.earlier_probation)
+        earlier = self._recall(member_id, probe.started_at)
+        is_changed = durations != (earlier.loop_run, earlier.probation)
         is_news = is_changed or any(assessment.measure_crashes(row, probe))
-        if is_news and self._recall(member_id, probe.started_at).seen_at <= probe.started_at:
+        if is_news and earlier.seen_at <= probe.started_at:
             record = self._records[member_id] = _Record(*durations, probe.started_at)
             write_json_atomically(self._get_path(member_id), asdict(record))
         return informed
@@ -73,6 +76,14 @@ class CrashMemory:
 
     def _get_path(self, member_id: int) -> Path:
         return self._directory / f"{member_id:x}.json"
+
+
+def _measure_run_since(probe: MemberProbeResult, seen_at: float) -> float:
+    """Return the length of the run that a reboot has ended since that time, or 0 if none is known."""
+    if (host := probe.own_host) is None:
+        return 0.0
+    has_booted = host.uptime is not None and probe.started_at - host.uptime > seen_at
+    return host.crash_before_boot.next_run if has_booted and host.crash_before_boot else 0.0
 
 
 def _load_record(path: Path) -> _Record:

@@ -43,7 +43,6 @@ _MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
 _MIN_WORKING_SECONDS = 30.0
 _MIN_PROBATION_SECONDS = 900.0
 _MAX_BOOT_SECONDS = 600.0  # until etcd runs
-_MAX_RECURRENCE_SECONDS = 43200.0  # A rarer crash is unlikely to meet a reboot.
 _SAME_INCIDENT_SECONDS = 3600.0  # between crashes of two members
 _COMPARE_MANIFEST_STEP = "Compare etcd-pod.yaml with its revision, and undo the change"
 _READ_ETCD_JOURNAL_COMMAND = "sudo journalctl -u kubelet --since -30min | grep openshift-etcd/etcd-"
@@ -330,8 +329,7 @@ def _measure_probation_after_boot(evidence: Evidence) -> float:
 
 def _choose_probation(crash_interval: float) -> float:
     """``crash_interval`` is 0 unless the crash is one of several."""
-    is_frequent = crash_interval <= _MAX_RECURRENCE_SECONDS
-    return max(_MIN_PROBATION_SECONDS, 2 * crash_interval if is_frequent else 0.0)
+    return min(max(_MIN_PROBATION_SECONDS, 2 * crash_interval), MAX_LOOP_RUN_SECONDS)
 
 
 def _is_repeated(crash: CrashBeforeBoot) -> bool:

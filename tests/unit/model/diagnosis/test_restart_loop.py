@@ -207,6 +207,19 @@ def test_loop_is_remembered_until_the_member_has_run_twice_as_long(erased, tmp_p
     assert CrashMemory(tmp_path).list_looping_ids(NOW) == ()
 
 
+@pytest.mark.parametrize(
+    ("last_run", "host_uptime", "is_refused"), [(1500, 90, False), (200, 90, True), (1500, 86400, True)]
+)
+def test_reboot_does_not_revive_a_loop_that_the_last_run_had_outlived(
+    tmp_path, last_run, host_uptime, is_refused
+):
+    record(tmp_path, make_probe(run=300, exit_code=2))
+    probe = make_probe(restarts=0, host_uptime=host_uptime)
+    host = replace(probe.own_host, crash_before_boot=CrashBeforeBoot(5, 300, 86400, last_run))
+    assert is_reboot_refused(record(tmp_path, replace(probe, own_host=host), age=1800)) is is_refused
+    assert bool(CrashMemory(tmp_path).list_looping_ids(NOW + 1800)) is is_refused
+
+
 def test_single_crash_is_remembered_until_the_member_has_stayed_up(tmp_path):
     record(tmp_path, make_probe(restarts=1, exit_code=137))
     probes = (record(tmp_path, make_probe(restarts=0, uptime=uptime)) for uptime in (30, 900, 30))
@@ -215,8 +228,8 @@ def test_single_crash_is_remembered_until_the_member_has_stayed_up(tmp_path):
 
 def test_probe_without_evidence_neither_renews_nor_ends_the_memory(tmp_path):
     record(tmp_path, make_probe(run=300, exit_code=2))
-    assert record(tmp_path, MemberProbeResult(NOW + 8000)).earlier_loop_run == 300
-    runs = [CrashMemory(tmp_path).add_to(0xA3, MemberProbeResult(NOW + age)) for age in (8100, 8101)]
+    assert record(tmp_path, MemberProbeResult(NOW + 4400)).earlier_loop_run == 300
+    runs = [CrashMemory(tmp_path).add_to(0xA3, MemberProbeResult(NOW + age)) for age in (4500, 4501)]
     assert [probe.earlier_loop_run for probe in runs] == [300, 0]
 
 
@@ -252,7 +265,8 @@ def test_process_that_cannot_write_its_state_still_remembers(tmp_path):
         pytest.param(CrashBeforeBoot(1, 86400, 86500, 60), 900, 960, False, id="up since the boot"),
         pytest.param(CrashBeforeBoot(1, 86400, 86500, 900), 30, 90, False, id="up before the boot"),
         pytest.param(CrashBeforeBoot(1, 86400, 86500, 60), 30, 7200, False, id="later restart"),
-        pytest.param(CrashBeforeBoot(5, 7200, 86400, 3600), 7000, 7060, True, id="every two hours"),
+        pytest.param(CrashBeforeBoot(5, 7200, 86400, 60), 1700, 1760, True, id="repeated"),
+        pytest.param(CrashBeforeBoot(5, 7200, 86400, 60), 1800, 1860, False, id="30 minutes at most"),
     ],
 )
 def test_crash_before_a_reboot_counts_without_a_memory(crash, uptime, host_uptime, is_refused):
@@ -301,7 +315,8 @@ def test_slow_loop_does_not_hide_a_stopped_kubelet():
     [
         pytest.param({"restarts": 1, "run": 86400}, True, id="first crash"),
         pytest.param({"restarts": 2}, True, id="second crash"),
-        pytest.param({"run": 7200, "uptime": 7000}, True, id="every two hours"),
+        pytest.param({"run": 7200, "uptime": 1700}, True, id="every two hours"),
+        pytest.param({"run": 7200, "uptime": 1800}, False, id="30 minutes at most"),
         pytest.param({"restarts": 1, "uptime": 1000}, False, id="one crash a while ago"),
         pytest.param({"run": 30 * 86400, "uptime": 3600}, False, id="once a month"),
         pytest.param({"run": 7200, "uptime": 1000, "host_uptime": 8300}, False, id="restarts were reboots"),
