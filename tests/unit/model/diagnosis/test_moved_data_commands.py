@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 from dataclasses import replace
 
 import pytest
@@ -13,8 +14,8 @@ from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.moved_data import account_for_moved_data, diagnose_data_restored_by_hand
 from tests.support.clusters.views import NOW, make_down_endpoint, make_view_with_endpoints
-from tests.unit.openshift.test_failure_script import needs_linux
 
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="mv -T is a GNU option")
 WIPED = Diagnosis(Cause.DATA_WIPED, "")
 DATA, IN_TMP, EARLIER = "etcd/member", "tmp/etcd/member", "home/core/assets/old-member-data/member"
 MANIFEST, SAVED, API_SAVED = "etcd-pod.yaml", "manifests-backup/etcd-pod.yaml", "manifests-backup/api.yaml"
@@ -49,7 +50,6 @@ def run(root, command, paths, crictl="true"):
     return {path: place for path, place in places.items() if place != path}
 
 
-@needs_linux
 @pytest.mark.parametrize(("later", "moves"), [((), {IN_TMP: DATA}), ((MANIFEST,), {}), ((DATA,), {})])
 def test_data_returns_from_tmp_by_a_rename_unless_the_host_has_changed(tmp_path, later, moves):
     command = account_for_moved_data(make_evidence(tmp_path, IN_TMP), WIPED).command
@@ -57,7 +57,6 @@ def test_data_returns_from_tmp_by_a_rename_unless_the_host_has_changed(tmp_path,
     assert run(tmp_path, command, (IN_TMP, *later)) == moves
 
 
-@needs_linux
 @pytest.mark.parametrize(
     ("paths", "crictl", "moves"),
     [
@@ -73,7 +72,6 @@ def test_restored_data_is_exchanged_only_while_etcd_is_seen_to_be_stopped(tmp_pa
     assert run(tmp_path, command, paths, crictl) == moves
 
 
-@needs_linux
 @pytest.mark.parametrize(
     ("paths", "moves"), [((EARLIER, API_SAVED), {MANIFEST: SAVED}), ((EARLIER,), {}), ((API_SAVED,), {})]
 )
