@@ -220,7 +220,15 @@ def parse_version(resource: Any) -> tuple[str, str]:
 
 
 def parse_version_facts(resource: Any) -> VersionFacts:
-    return VersionFacts(*parse_version(resource), parse_updating(resource), parse_installed(resource))
+    status = _get_status(resource)
+    conditions = {text_at(item, "type"): text_at(item, "status") for item in dicts_at(status, "conditions")}
+    return VersionFacts(
+        *parse_version(resource),
+        parse_updating(resource),
+        parse_installed(resource),
+        is_failing=conditions.get("Failing") == "True",
+        update_started_at=parse_timestamp(next(iter(dicts_at(status, "history")), {}).get("startedTime")),
+    )
 
 
 def parse_updating(resource: Any) -> bool:

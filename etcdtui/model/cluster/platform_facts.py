@@ -78,6 +78,8 @@ class VersionFacts:
     cluster_id: str = ""
     updating: bool = False  # the update to ``version`` is not complete
     installed: float | None = None  # end of the installation in epoch seconds
+    is_failing: bool = False  # its condition Failing is true
+    update_started_at: float | None = None  # of the latest update, in epoch seconds
 
     @property
     def release(self) -> tuple[int, ...]:

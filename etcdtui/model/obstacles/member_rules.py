@@ -10,6 +10,7 @@ from etcdtui.guidance.hints import ReadKey, cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
+from etcdtui.model.cluster.storage.disk_forecast import forecast_disk_space
 from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause, OnRestart, Trait, has_trait
@@ -98,12 +99,19 @@ def require_lasting_peers(situation: Situation) -> Iterator[Obstacle]:
             if report is None or not has_trait(report.cause, Trait.EARLY_WARNING):
                 continue
             is_expiring = has_trait(report.cause, Trait.CERTIFICATE) and is_renewal_urgent(row.host, view.now)
-            if is_expiring or report.cause is Cause.DISK_ALMOST_FULL:
+            if is_expiring or (report.cause is Cause.DISK_ALMOST_FULL and not _has_spare_space(view, row)):
                 hint = cite_hint("Deal with that first", situation.diagnosis_hint)
                 yield Obstacle(Refusal.MEMBER_UNHEALTHY, report.summary, hint, (row.member.id,))
             else:
                 hint = cite_hint("If you can wait, diagnose it first", situation.diagnosis_hint)
                 yield Obstacle.from_warning(Refusal.MEMBER_UNHEALTHY, report.summary, hint)
+
+
+def _has_spare_space(view: ClusterView, row: MemberHealth) -> bool:
+    probe = view.probes.get(row.member.id)
+    disk = probe.own_host.disk if probe and probe.own_host else None
+    forecast = forecast_disk_space(view, row.host, disk) if row.host else None
+    return forecast is not None and forecast.outlasts_downtime
 
 
 def require_health_apart_from_nospace(situation: Situation) -> Iterator[Obstacle]:

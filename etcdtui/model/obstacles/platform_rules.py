@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.operators.open_items import (
     describe_restore_pod,
     find_restore_pods,
@@ -28,6 +29,7 @@ from etcdtui.text import format_duration, join_with_and, sanitize
 
 # The etcd operator's lease lasts 137 s, so a longer time without a renewal is suspicious.
 OPERATOR_SILENCE_SECONDS = 180.0
+UPDATE_OVERDUE_SECONDS = 3 * 3600.0  # The control plane usually takes one or two hours.
 MAX_NAMED_OPERATORS = 4  # in one message
 
 
@@ -88,12 +90,16 @@ def warn_of_silent_operator(situation: Situation) -> Iterator[Obstacle]:
 
 
 def require_no_cluster_update(situation: Situation) -> Iterator[Obstacle]:
-    """A reboot may be the cure for a node at which the update is stuck, so that only warns."""
+    """A reboot may be the cure for a faulty node or a stuck update, so then this only warns."""
     version, node = get_seen(situation.view.platform.version, None), situation.node.api_node
     if version and version.updating:
         update = f"OpenShift is being updated to {sanitize(version.version, 40)}"
         reason = f"{update}, so operators will restart etcd and reboot nodes"
-        if node is not None and node.update:
+        age = situation.now - (version.update_started_at or situation.now)
+        is_stuck = version.is_failing or age > UPDATE_OVERDUE_SECONDS
+        row = situation.target
+        is_unhealthy = row is not None and row.state not in (MemberState.HEALTHY, MemberState.UNKNOWN)
+        if is_stuck or is_unhealthy or (node is not None and (node.update or not node.ready)):
             yield Obstacle.from_warning(Refusal.UPDATE_RUNNING, reason)
         else:
             hint = Advice("Wait until it has finished. To follow it, run:", ShellCommand("oc adm upgrade"))

@@ -14,7 +14,7 @@ from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
 from etcdtui.model.cluster.platform import HostFacts, OperatorFacts, PoolFacts
-from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, PartialLists, PlatformFacts
+from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, PartialLists, PlatformFacts, VersionFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
 from etcdtui.model.cluster.probes.probe import ContainerInfo, HostInspection, MemberProbeResult
@@ -125,6 +125,8 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(PartialLists, "pods", []),
     ),
     6: (
+        Added(VersionFacts, "is_failing", False),
+        Added(VersionFacts, "update_started_at", None),
         Added(PoolFacts, "pause_mark", ""),
         Added(ClusterView, "looping_ids", []),
         Added(ContainerInfo, "has_never_served", False),

@@ -114,6 +114,15 @@ def test_almost_full_disk_keeps_the_other_nodes_up_until_it_is_repaired(simulate
     assert blocker.next_step.problem == Cause.DISK_ALMOST_FULL and check_take_down(view, 0xA3).allowed
 
 
+def test_steady_disks_with_gigabytes_to_spare_only_warn(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    for host in cluster.hosts.values():
+        host.disk = replace(host.disk, free=13 << 30)
+    verdict = check_take_down(observe_for_take_down(etcdtui.monitor), 0xA2)
+    assert verdict.allowed and "almost full" in verdict.message
+
+
 @pytest.mark.parametrize("command", ["restore --dry-run", "verify last"])
 def test_refusal_names_the_only_backup_that_is_passed_over(simulate, command):
     cluster, etcdtui = simulate(release="4.12")

@@ -1021,3 +1021,12 @@ def test_api_object_parsers_raise_no_error_other_than_unexpected_output(value):
 def test_invalid_timestamp_is_parsed_without_raising(text):
     value = parse_timestamp(text)
     assert value is None or value < 0
+
+
+def test_version_shows_when_its_update_started_and_whether_it_fails():
+    status = {
+        "history": [{"state": "Partial", "startedTime": "1970-01-01T01:00:00Z"}],
+        "conditions": [{"type": "Failing", "status": "True"}],
+    }
+    version = api_objects.parse_version_facts({"status": status})
+    assert (version.is_failing, version.update_started_at) == (True, 3600)

@@ -10,6 +10,8 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 
 MIN_FREE_FRACTION = 0.17  # the kubelet evicts pods below 15%
 DISK_FULL_WARNING_SECONDS = 7 * 86400.0  # warn if the disk will be full sooner than this
+MIN_SPARE_BYTES = 8 * 2**30  # OpenShift's quota, and so the size of a copy of the largest database
+MAX_DOWNTIME_SECONDS = 86400.0  # of another node
 MIN_HISTORY_SECONDS = 2 * 3600.0  # a forecast needs at least this much history
 MAX_FORECAST_TO_HISTORY_RATIO = 8  # A forecast looks ahead at most this many times the length of the history.
 
@@ -36,6 +38,12 @@ class DiskForecast:
     @property
     def is_running_out(self) -> bool:
         return self.is_nearly_full or self.seconds_until_full is not None
+
+    @property
+    def outlasts_downtime(self) -> bool:
+        """Whether etcd has enough space for as long as another node may be down."""
+        seconds = self.seconds_until_full
+        return self.disk.free >= MIN_SPARE_BYTES and (seconds is None or seconds > MAX_DOWNTIME_SECONDS)
 
 
 def forecast_disk_space(

@@ -433,6 +433,9 @@ class TestCordonedAndUpdatingNodes:
                 "unknown whether the machine-config operator is about to update",
             ),
             (change_node(2, update=NodeUpdate.FAILED) | {"updating": True}, "OpenShift is being updated"),
+            (change_node(2, ready=False) | {"updating": True}, "OpenShift is being updated"),
+            ({"updating": True, "is_failing": True}, "OpenShift is being updated"),
+            ({"updating": True, "update_started_at": NOW - 4 * 3600}, "OpenShift is being updated"),
         ],
     )
     def test_cordon_or_update_of_the_target_node_is_at_most_a_warning(self, facts, warning):
@@ -443,7 +446,9 @@ class TestCordonedAndUpdatingNodes:
         )
 
     def test_no_node_goes_down_between_two_stages_of_an_openshift_update(self):
-        view = make_maintenance_ready_view(api=make_api_with_operators(updating=True))
+        view = make_maintenance_ready_view(
+            api=make_api_with_operators(updating=True, update_started_at=NOW - 3600)
+        )
         assert [blocker.code for blocker in check_take_down(view, NODE2_ID).blockers] == ["update-running"]
 
     def test_only_the_cordoned_node_can_go_down(self):
