@@ -114,14 +114,13 @@ def _list_return_commands(moved: str, directory: str) -> list[tuple[str, ...]]:
 
 def _advise_on_unread_hosts(evidence: Evidence) -> str:
     """Return the sentences to put first if a restored cluster may be running unseen, or ""."""
-    view, health = evidence.view, evidence.health
-    if health.quorum.has_majority:
+    view = evidence.view
+    if evidence.health.quorum.has_majority:
         return ""
-    seen = {row.host.name for row in health.members if row.host and row.is_current} | {evidence.host_name}
     unread = [
         sanitize(host.name, 100)
         for host in view.hosts
-        if host.name not in seen and host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS) is None
+        if host.name != evidence.host_name and host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS) is None
     ]
     if not unread:
         return ""

@@ -46,7 +46,7 @@ def test_unread_recovery_host_is_checked_before_data_is_moved_back(simulate):
         return [step for step in steps if step.problem is Cause.DATA_MOVED]
 
     assert ["First check" in step.message for step in list_steps()] == [False, False]
-    inject(cluster, "off", NODE_1)
+    cluster.hosts[NODE_1].ssh_fault = "silent"
     assert [f"First check {NODE_1}" in step.message and "mv" in step.command for step in list_steps()] == [
         True
     ] * 2
