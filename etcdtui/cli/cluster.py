@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -74,19 +74,18 @@ def _select_by_flags(flags: dict[str, Any]) -> ClusterConfig:
 
     It is read-only if clusters.toml exists but cannot be read.
     """
-    from etcdtui.config.selection import select_context
+    from etcdtui.config.selection import list_server_owners, select_context
     from etcdtui.config.user import get_config_path
 
     configured, problem = read_configured_clusters(get_config_path())
     kubeconfig, context = flags.get("kubeconfig"), flags.get("context")
     if "ssh" not in flags:
         selected = select_context(kubeconfig, context, configured)
+        _warn_of_unused_stores(selected, list_server_owners(kubeconfig, selected.context, configured))
     else:
         if kubeconfig is None and context is not None:
             kubeconfig = ""  # look for the context in oc's default kubeconfig
-        selected = _select_by_ssh(
-            flags["ssh"], kubeconfig, context, add_saved_hosts(configured), flags.get("cluster")
-        )
+        selected = _select_by_ssh(flags["ssh"], kubeconfig, context, configured, flags.get("cluster"))
     if problem is None:
         return selected
     print_warning(sanitize(problem, 1000))
@@ -103,7 +102,7 @@ def _select_by_ssh(
     """An entry's name and stores are only for its own hosts, or another cluster's secrets could go there."""
     from etcdtui.config.selection import list_owners, select_host
 
-    selected = select_host(target, kubeconfig, context, configured, name)
+    selected = select_host(target, kubeconfig, context, add_saved_hosts(configured, {name}), name)
     if name not in (selected.name, *selected.former_names) and any(
         entry.name == name for entry in configured
     ):
@@ -112,14 +111,18 @@ def _select_by_ssh(
             f"If it is one, add it to the hosts of {name} in clusters.toml, and leave out --ssh. "
             "Otherwise, leave out --cluster.",
         )
-    if not selected.flags_name:
-        for owner in list_owners(selected.hosts[0], configured):
-            if owner.stores:
-                print_warning(
-                    f"The stores of {owner.name} are not used, although it has a host at this address. "
-                    f"If this is that cluster, add --cluster {owner.name}."
-                )
+    namesakes = add_saved_hosts(configured, {entry.name for entry in configured})
+    _warn_of_unused_stores(selected, list_owners(selected.hosts[0], namesakes))
     return selected
+
+
+def _warn_of_unused_stores(selected: ClusterConfig, possible_owners: Sequence[ClusterConfig]) -> None:
+    for owner in () if selected.flags_name else possible_owners:
+        if owner.stores:
+            print_warning(
+                f"The stores of {owner.name} are not used, because it is not certain that this is that "
+                f"cluster. If it is, open it with --cluster {owner.name}."
+            )
 
 
 def read_configured_clusters(path: Path) -> tuple[tuple[ClusterConfig, ...], str | None]:
@@ -136,10 +139,12 @@ def read_configured_clusters(path: Path) -> tuple[tuple[ClusterConfig, ...], str
         return (), f"{error} Until the file is fixed or removed, all clusters are opened read-only."
 
 
-def add_saved_hosts(configured: Sequence[ClusterConfig]) -> list[ClusterConfig]:
+def add_saved_hosts(
+    configured: Sequence[ClusterConfig], named: Collection[str | None] = ()
+) -> list[ClusterConfig]:
     """Give each entry without hosts those that it has discovered, so that --ssh recognises them.
 
-    A short name does not count, because many clusters have a master-0.
+    A short name counts only for the ``named`` entries, because many clusters have a master-0.
     """
     from etcdtui.config.clusters import ConfiguredHost
     from etcdtui.config.selection import select_configured_cluster
@@ -147,7 +152,7 @@ def add_saved_hosts(configured: Sequence[ClusterConfig]) -> list[ClusterConfig]:
     def list_saved_hosts(entry: ClusterConfig) -> Iterator[ConfiguredHost]:
         for name, address in load_saved_inventory(select_configured_cluster(entry, configured)).hosts:
             yield ConfiguredHost(name, address, layout=entry.layout)
-            if "." in name:
+            if "." in name or entry.name in named:
                 yield ConfiguredHost(name, name, layout=entry.layout)
 
     return [replace(entry, hosts=entry.hosts or tuple(list_saved_hosts(entry))) for entry in configured]

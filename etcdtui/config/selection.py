@@ -136,6 +136,12 @@ def list_owners(host: ConfiguredHost, configured: Sequence[ClusterConfig]) -> li
     return [entry for entry in configured if _has_host(entry, host)]
 
 
+def list_server_owners(
+    kubeconfig: str | None, context: str | None, configured: Sequence[ClusterConfig]
+) -> list[ClusterConfig]:
+    return _find_by_endpoint(find_server(kubeconfig, context)[1], configured)
+
+
 def _apply_restrictions(config: ClusterConfig, others: Sequence[ClusterConfig]) -> ClusterConfig:
     """Return ``config`` with the restrictions of all ``others``, which may be the same cluster."""
     related = (config, *others)

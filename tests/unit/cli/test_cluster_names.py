@@ -259,12 +259,14 @@ def test_commands_in_the_dashboard_select_the_cluster_that_is_open(home):
             assert format_cli_command("resume") == f"etcdtui {command} resume"
 
 
-def test_ssh_host_gets_the_stores_of_the_entry_that_has_discovered_it(home):
+def test_ssh_host_gets_the_stores_of_the_entry_that_has_discovered_it(home, capsys):
     write_clusters_toml(home, TWO_CLUSTERS)
     save_hosts(select_cluster(cluster="live"))
     for config in (select_cluster(ssh="192.0.2.1"), select_cluster(ssh="192.0.2.1", cluster="live")):
         assert (config.name, len(config.stores), len(config.hosts)) == ("live", 1, 1)
     assert not select_cluster(ssh="master-0").stores  # any cluster may have one
+    assert "--cluster live" in " ".join(capsys.readouterr().err.split())
+    assert select_cluster(ssh="master-0", cluster="live").stores
     for host, name in (("192.0.2.1", "stage"), ("192.0.2.9", "live")):
         with pytest.raises(ConfigError, match=f"not known to be a host of {name}"):
             select_cluster(ssh=host, cluster=name)
