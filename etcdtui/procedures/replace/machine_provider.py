@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import format_key_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift import machine_api, machine_placement
 from etcdtui.openshift.api_objects import NODES_PATH
@@ -105,9 +106,10 @@ def _retire_node_without_machine(
     name = inventory.new.name
     reason = f"{name} has no usable Machine, so the etcd operator would never add a member there."
     if name != inventory.name:
+        command = f":replace {name}"
         raise NotAllowed(
             reason,
-            f"First use :replace {name} in the dashboard, which drains and deletes that node.",
+            f"First use {format_key_hint(command, command)}, which drains and deletes that node.",
             code=Refusal.NO_REPAIR,
         )
     node_uid = fetch_uid(api, f"{NODES_PATH}/{name}")

@@ -94,7 +94,7 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
         title=NEW_MEMBER_PHASE,
         phase=NEW_MEMBER_PHASE,
         explanation="The etcd operator adds it and rolls out to every host. If it is late in promoting the "
-        "learner, etcdtui runs “etcdctl member promote”. Do not change anything in the meantime.",
+        "learner, etcdtui does that. Do not change anything in the meantime.",
         action=LocalWork(checks.do_nothing),
         goal=watch_new_member(decision, goal),
         changes=(),
