@@ -12,6 +12,7 @@ from dataclasses import replace
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key_hint
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift import machine_api, machine_placement
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.machine_api import Machine, MachinePhase
@@ -106,7 +107,7 @@ def _retire_node_without_machine(
     name = inventory.new.name
     reason = f"{name} has no usable Machine, so the etcd operator would never add a member there."
     if name != inventory.name:
-        command = f":replace {name}"
+        command = f"{WriteKey.REPLACE.command} {name}"
         raise NotAllowed(
             reason,
             f"First use {format_key_hint(command, command)}, which drains and deletes that node.",

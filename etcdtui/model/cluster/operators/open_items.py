@@ -125,7 +125,7 @@ def advise_node_deletion(view: ClusterView, name: str) -> str:
         return Advice(
             "Delete its Node:", ShellCommand(f"oc delete node {shlex.quote(node_name)}", is_held=True)
         )
-    command = f":replace {node_name}"
+    command = f"{WriteKey.REPLACE.command} {node_name}"
     return (
         "Do not delete its Node by hand, which can restart the last voters. Abandon any open run, and use "
         f"{view.hints.format_key_hint(command, command)}."
