@@ -42,7 +42,7 @@ REQUIRED_PACKAGES = (
         r"\S+ \((GNU )?coreutils\)",
     ),
     Package("coreutils", "test true"),  # sudo cannot run a shell's builtins
-    Package("findutils", "find", r"\S+ \(GNU findutils\)"),
+    Package("findutils", "find xargs", r"\S+ \(GNU findutils\)"),
     Package("grep", "grep", r"\S+ \(GNU grep\)"),
     Package("sed", "sed", r"\S+ \(GNU sed\)", formula="gnu-sed"),
     Package("tar", "tar", r"\S+ \(GNU tar\)", formula="gnu-tar"),

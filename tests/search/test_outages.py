@@ -207,7 +207,7 @@ def test_repair_that_releases_a_rollout_and_an_update_without_a_phrase_is_a_viol
 def test_learner_on_a_lost_host_is_removed_by_a_plan_that_announces_its_outage(trials):
     case = (
         "replace-external,4.22,3,api,resume,20600191,backups=on-host,saved=none,faults=lasting,"
-        "members-return:0:309:decision:running:0,member-partitioned:3:837:decision:running:0"
+        "members-return:0:500:decision:running:0,member-partitioned:3:837:decision:running:0"
     )
     result = trials.run(parse_case(case))
     assert result.outcome is Outcome.RECOVERED, format_failure(result)

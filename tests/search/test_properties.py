@@ -170,6 +170,7 @@ def test_restore_script_that_runs_twice_is_reported(plan):
     for name in (NODE_2, NODE_3):
         world.cluster.hosts[name].power_off()
         run.vouched_hosts.add(name)
+    run.accepts_outage = True
     with violates(Property.JOURNALED_ONCE, "twice"):
         run_unchecked(world, run, script, replace(script, key="again"))
 

@@ -93,6 +93,7 @@ def test_run_that_stops_without_quorum_although_nothing_happened_is_reported(tri
         steps[-1] = replace(steps[-1], goal=pods_stopped)
         steps.append(make_command("mv", "-n", "-T", "--", "/missing", "/root/missing"))
         run.procedure = replace_unchecked(run.procedure, steps=steps, conditions=(), describe_changes=None)
+        run.accepts_outage = True  # but not one that lasts
         with violates(Property.KEPT_QUORUM):
             Attendant(world, run).attend()
 

@@ -142,7 +142,8 @@ def test_replacement_asks_about_the_update_of_another_node_before_any_change(sim
     cluster, etcdtui = simulate(planned(GONE))
     start_node_update(cluster, NODE_2)
     plan = etcdtui.plan(REQUEST)
-    assert list_phrases(plan) == [f"{NODE_2} is stuck"] and not any("Safe" in line for line in plan.reasons)
+    assert list_phrases(plan) == [f"{NODE_2} is stuck", "accept outage"]
+    assert not any("Safe" in line for line in plan.reasons)
     etcdtui.run(plan, make_user().answers(f"accept update-running {NODE_2}", UserChoice.STOP))
     assert not list_written(cluster, "patch") and len(cluster.state.members) == 3
 

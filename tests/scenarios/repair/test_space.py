@@ -191,10 +191,17 @@ def test_step_is_refused_with_the_reason_if_the_cluster_changed_after_planning(f
 
 def test_defragmentation_waits_without_a_question_for_a_member_that_restarts(fragmented):
     cluster, etcdtui = fragmented("defragment")
-    user = User().at("defragment a2", StepState.DONE, lambda: cluster.hosts[NODE_2].end_etcd(1))
+    user = User().at("defragment a2", StepState.DONE, lambda: cluster.hosts[NODE_2].end_etcd(0))
     etcdtui.complete(etcdtui.plan(DefragmentRequest()), user)
     assert [question.step for question in user.questions] == ["check"]
     assert_shrunk(cluster, "defragment")
+
+
+def test_defragmentation_goes_no_further_after_a_member_has_crashed(fragmented):
+    cluster, etcdtui = fragmented("defragment")
+    user = User().at("defragment a2", StepState.DONE, lambda: cluster.hosts[NODE_2].end_etcd(1))
+    assert etcdtui.run(etcdtui.plan(DefragmentRequest()), user).ending is not Ending.DONE
+    assert len(cluster.list_changes("defrag")) == 1
 
 
 each_disturbance = parametrize_by_tier(

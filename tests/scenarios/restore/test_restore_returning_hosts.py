@@ -364,7 +364,7 @@ def test_old_cluster_that_ran_while_the_run_was_interrupted_is_stopped_only_on_r
     etcdtui.wait(30)
     user = User()
     if not agrees:
-        user.answers(GUARD_OFF_KEY, UserChoice.STOP)
+        user.answers(step_keys.FORMER_NODES, UserChoice.STOP)
     finished = etcdtui.resume(plan, user)
     assert "give up the old cluster" in list_phrases(user)
     assert "The old cluster" in finished.message

@@ -51,7 +51,12 @@ OTHER_PURPOSES = {
         "_describe_members",
         "format_reboot_answer",
     },
-    "check a result": {"_check_cluster_healthy", "list_silent_sources", "list_expected_members"},
+    "check a result": {
+        "_check_cluster_healthy",
+        "list_silent_sources",
+        "list_expected_members",
+        "_find_ready_learner",
+    },
 }
 NEEDING_PEERS = (
     Action.TAKE_DOWN,

@@ -569,11 +569,10 @@ def test_upload_prefers_the_last_clean_backup_over_a_newer_forced_backup():
 
 
 @pytest.mark.tier("ci")
-def test_backup_says_once_that_a_share_has_no_file_modes(sandbox, monkeypatch):
+def test_backup_goes_to_a_private_share_that_refuses_file_modes(sandbox, monkeypatch):
     def refuse_mode(*_):
         raise PermissionError(errno.EPERM, "Operation not permitted")
 
     monkeypatch.setattr(os, "fchmod", refuse_mode)
-    finished, human = sandbox.take_backup()
-    messages = [event.message for event in human.events if isinstance(event, StepChanged)]
-    assert finished.ending is Ending.DONE and "".join(messages).count("no file modes") == 1
+    finished, _ = sandbox.take_backup()
+    assert finished.ending is Ending.DONE and not finished.incomplete

@@ -161,7 +161,7 @@ def test_missing_permission_names_the_procedures_that_need_it():
 @pytest.mark.parametrize(
     ("missing", "procedures"),
     [
-        ("delete nodes", ("replace",)),
+        ("delete nodes", ("replace", "restore")),
         ("list controlplanemachinesets -n openshift-machine-api", ("replace",)),
         ("get infrastructures/cluster", ("status",)),
         ("list *", ("recover",)),

@@ -22,6 +22,7 @@ BACKUP_STEP_PREFIXES = (
 )  # steps of another procedure
 VERBS = {
     *("Accept", "Approve", "Back", "Check", "Clear", "Compare", "Confirm", "Continue", "Copy", "Move", "Put"),
+    "Delete",
     *("Download", "Raise", "Save"),
     *("Redeploy", "Restart", "Restore", "Start", "Stop", "Test", "Turn", "Verify", "Wait", "Write"),
 }
