@@ -41,9 +41,9 @@ def test_member_with_damaged_data_is_replaced_through_the_api_and_has_a_new_id(t
     assert "replaced" not in run_as_root(NODE, "ls /var/lib/etcd")
 
 
-def test_restore_plan_warns_about_the_etcd_of_another_pod(tmp_path):
+def test_restore_plan_asks_about_the_etcd_of_another_pod(tmp_path):
     run_etcdtui("api", "backup")
     with run_hosted_etcd(NODE), monitor_rig("ssh", tmp_path) as monitor:
         operations = Operations(monitor.cluster, tmp_path)
         plan = operations.plan(RestoreRequest(operations.survey_for_restore(), host=NODE.name))
-    assert f"the pod {NAMESPACE}/{POD} on {NODE.name}," in plan.warning
+    assert f"the pod {NAMESPACE}/{POD} on {NODE.name}," in plan.get_step("accept foreign pods").gate.prompt

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.tier("ci")
 def count_only_short_runs(monkeypatch):
     rules = [rule for rule in cause_rules._RULES if rule is not exit_rules.diagnose_slow_loop]
     monkeypatch.setattr(cause_rules, "_RULES", rules)
-    monkeypatch.setattr(exit_rules, "measure_probation", lambda evidence: 0.0)
+    monkeypatch.setattr(exit_rules, "_choose_probation", lambda crash_interval: 0.0)
 
 
 def ignore_releases(monkeypatch):
