@@ -254,7 +254,7 @@ class OutageReferee:
         cluster, pods = self._cluster, self._cluster.api.list_pods()
         servers = {host for host in cluster.hosts.values() if host.pods.get("kube-apiserver") in pods}
         members = cluster.etcd.quorum.hosts if cluster.etcd.quorum else ()
-        usable = {host for host in members if host.has_valid_certificate("serving")}
+        usable = {host for host in members if host.can_serve_api_servers}
         return servers | (usable if len(usable) == 1 else set())
 
     def _read_brakes(self):

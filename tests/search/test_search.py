@@ -277,6 +277,9 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "only member ignores its clients": "enter-lost,4.16,3,ssh,resume,23008423,login=dead-balancer,"
+    "backups=local,saved=none,faults=lasting,power-cut,slow-link,read-errors:2:0:planning:running:0,"
+    "member-hangs-but-votes:1:467:question:paused:0,api-refused:0:251:before:running:0",
     "certificate that no rollout can bring": "enter-stale,4.16,5,ssh,resume,20400155,login=none,"
     "backups=on-host,saved=none,faults=lasting,two-backups,ssh-refused:0:507:question:running:0,"
     "fault-wrong-name:2:507:question:away:0",

@@ -180,7 +180,7 @@ class ApiServers:
 
     def _can_reach_etcd(self):
         quorum = self._etcd.quorum
-        return quorum is not None and any(host.has_valid_certificate("serving") for host in quorum.hosts)
+        return quorum is not None and any(host.can_serve_api_servers for host in quorum.hosts)
 
     def log_in(self):
         """Do what ``oc login`` does: store a new token in etcd."""

@@ -166,6 +166,11 @@ class Host:
     def is_etcd_answering(self):
         return self.is_etcd_working and self.etcd.ready_at is not None and not self.etcd.ignores_clients
 
+    @property
+    def can_serve_api_servers(self):
+        """For a member of the quorum. They are clients like any other."""
+        return self.has_valid_certificate("serving") and not (self.etcd and self.etcd.ignores_clients)
+
     def has_valid_certificate(self, kind):
         certificate = self.certificates.get(kind)
         return certificate is None or not certificate.verify(self._scheduler.now())
