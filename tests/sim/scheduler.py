@@ -113,6 +113,9 @@ class Scheduler:
         for process in self._processes:
             process.kill()
         self.wait(0)
+        # The garbage collector never frees a greenlet that has begun, nor what it refers to.
+        self._loop.throw()
+        self._loop = greenlet(self._run_due_threads)
 
     def _run_due_threads(self):
         while True:
