@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import pairwise
 
 from etcdtui.advice_text import Advice
@@ -372,7 +373,8 @@ class Interruptions:
             if release := registry.rebuild_procedure(run).release_pauses:
                 self.require_own(run.id)
                 require_same_cluster(self._cluster.view(), run.kind, run.openshift_id)
-                release(self._cluster, build_history(run.entries))
+                record_release = partial(self._journal.record_release, run.id, self._cluster.now())
+                release(self._cluster, build_history(run.entries), record_release)
 
     def _describe_run(self, run: RunRecord, *, query_hosts: bool = True) -> Interruption:
         """Describe when and where a run was interrupted. With ``query_hosts``, add its current state."""

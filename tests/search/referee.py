@@ -70,6 +70,10 @@ class Referee:
         if run.is_restore and step_key == step_keys.SCRIPT:
             self.returns.note_script(run)
 
+    def note_takeover(self, run, program):
+        """The new owner can make a change before any step of its own, by abandoning the run."""
+        self._steps.append((self._cluster.scheduler.elapsed, run, "", program))
+
     def note_deletion(self):
         self._last_deletion = len(self._history)
         self.data.note_deletion()
@@ -231,6 +235,8 @@ class Referee:
         entries = (json.dumps({"kind": kind, "step": step_key})[1:-1] for kind in ("command", "work"))
         if change.effect in (Effect.SET_ASIDE, Effect.KILL_ETCD):  # beside the steps
             entries = (json.dumps({"subject": change.host})[1:-1],)
+        if change.effect is Effect.RESUME_POOL and not (run.is_restore or step_key.startswith("resume pool")):
+            entries = ('"kind": "releasing"',)  # by a replacement that ends early
         if not any(entry.encode() in record for entry in entries):
             self._fail(Property.JOURNALED_ONCE, f"{change.effect} before its journal entry")
         if change.effect in _HAPPENS_ONCE:

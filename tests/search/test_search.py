@@ -277,6 +277,9 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "pause that a colleague ends by abandoning": "exchange-none,4.16,3,ssh,resume,23010427,login=none,"
+    "backups=local,saved=none,faults=lasting,leaves=unattended,at=762,hours=72,returns=colleague,"
+    "update=minor,ipv6,long-names",
     "only member ignores its clients": "enter-lost,4.16,3,ssh,resume,23008423,login=dead-balancer,"
     "backups=local,saved=none,faults=lasting,power-cut,slow-link,read-errors:2:0:planning:running:0,"
     "member-hangs-but-votes:1:467:question:paused:0,api-refused:0:251:before:running:0",

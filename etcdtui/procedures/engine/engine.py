@@ -512,8 +512,11 @@ class _StepSequence:
             return False
         pause = next(step for step in self._procedure.steps if step.effects is Effect.PAUSES_UPDATE)
 
+        def record_release(pool: str) -> None:
+            self._session.write_entry("releasing", pool=pool)
+
         def resume() -> bool:
-            return self._locks.are_still_held(pause) and release(self._cluster, history)
+            return self._locks.are_still_held(pause) and release(self._cluster, history, record_release)
 
         try:
             return self._session.run_with_progress(step, resume, "Resuming updates", interruptible=False)

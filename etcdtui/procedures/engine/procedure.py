@@ -610,7 +610,10 @@ class Procedure:
     planned_voters: int = 0  # the size that it aims at
     replaced_nodes: tuple[str, ...] = ()  # those whose member it removes or adds
     # Resumes what it has paused when it ends early, and returns whether that was safe. Raises EtcdTuiError.
-    release_pauses: Callable[[ClusterAccess, RunHistory], bool] | None = field(default=None, compare=False)
+    # Its last argument journals the name of a pool, before that is resumed.
+    release_pauses: Callable[[ClusterAccess, RunHistory, Callable[[str], None]], bool] | None = field(
+        default=None, compare=False
+    )
 
     # -- For a repair
     cured_cause: str = ""  # of a member's repair

@@ -182,24 +182,23 @@ class Journal:
         self, run_id: str, reason: str, now: float, *, taken_over: bool = False, for_undo: bool = False
     ) -> None:
         """Mark an interrupted run as abandoned. Raises JournalError, or NotAllowed if it is still running."""
-        writer = self._open_record(self._get_record_path(run_id), run_id, create=False)
-        try:
-            writer.write(
-                now,
-                "abandoned",
-                reason=reason,
-                taken_over=taken_over,
-                for_undo=for_undo,
-                **asdict(get_current_process()),
-            )
-        finally:
-            writer.close()
+        process = asdict(get_current_process())
+        self._append(
+            run_id, now, "abandoned", reason=reason, taken_over=taken_over, for_undo=for_undo, **process
+        )
 
     def mark_cleaned_up(self, run_id: str, now: float) -> None:
         """Record that no job records of an abandoned run remain on the hosts. Raises like ``abandon``."""
+        self._append(run_id, now, "tidied")
+
+    def record_release(self, run_id: str, now: float, pool: str) -> None:
+        """Record that a pool is about to be resumed for a run that has stopped. Raises like ``abandon``."""
+        self._append(run_id, now, "releasing", pool=pool)
+
+    def _append(self, run_id: str, now: float, kind: str, **facts: Any) -> None:
         writer = self._open_record(self._get_record_path(run_id), run_id, create=False)
         try:
-            writer.write(now, "tidied")
+            writer.write(now, kind, **facts)
         finally:
             writer.close()
 

@@ -216,6 +216,8 @@ def _format_entry(entry: JournalEntry, number: str) -> list[str]:
         case "watched":
             details = sanitize(json.dumps(facts.get("facts")), 1000)
             return [f"{prefix}seen on {sanitize(entry.get_text('subject'))}: {details}"]
+        case "releasing":
+            return [f"{prefix}resuming the {sanitize(entry.get_text('pool'))} pool"]
         case "tidied":
             return [f"{prefix}the records of its commands were removed from the hosts"]
         case "finished":

@@ -109,6 +109,8 @@ def test_abandoning_before_the_removal_resumes_the_pool(simulate):
     etcdtui.run(etcdtui.prepared, make_user().leave_at("pause pool", StepState.DONE))
     etcdtui.operations.abandon(*etcdtui.operations.list_interrupted_runs(), "The host may come back.")
     assert read_pool(etcdtui) == (False, False)
+    entries = etcdtui.journal.read_run(etcdtui.prepared.id).entries
+    assert [entry.facts["pool"] for entry in entries if entry.kind == "releasing"] == ["master"]
 
 
 @CI

@@ -7,7 +7,7 @@ quorum cannot afford yet. The pause then keeps its mark, by which the next repla
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -193,7 +193,11 @@ def check_update_can_resume(context: StepContext, names: Sequence[str]) -> Check
 
 
 def release_pools(
-    replacement: Replacement, steps: Sequence[Step], cluster: ClusterAccess, history: RunHistory
+    replacement: Replacement,
+    steps: Sequence[Step],
+    cluster: ClusterAccess,
+    history: RunHistory,
+    record_release: Callable[[str], None],
 ) -> bool:
     """Resume the pools of a run that ends early, and return whether none is left. Raises EtcdTuiError."""
     mark, is_complete = replacement.pause_mark, True
@@ -211,6 +215,7 @@ def release_pools(
                 is_complete = False
                 continue
         write = plan_write(name, mark, paused=False)
+        record_release(name)
         cluster.get_api_client().patch(write.path, write.body)
     return is_complete
 
