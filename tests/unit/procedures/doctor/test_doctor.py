@@ -353,7 +353,7 @@ def nexus():
 
 
 def test_store_that_everybody_can_read_is_a_problem_unless_it_is_encrypted(nexus):
-    nexus.status, view = 404, make_view(store=Reading((), NIGHT))
+    nexus.status, view = 200, make_view(store=Reading((), NIGHT))
     result, _ = check_store(view, nexus.store, None)
     assert result.code is DoctorCode.BAD_CONFIGURATION and "anonymous access" in result.remedy
     encrypted = replace(nexus.store, encryption=Encryption(("age1",)))
