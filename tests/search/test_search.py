@@ -277,6 +277,9 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "abandoned beside a colleague's learner": "replace-half-api,4.16,3,ssh,resume,23010950,"
+    "login=dead-balancer,backups=in-store,faults=lasting,no-member,"
+    "member-added-again:3:power-off:before:paused:0",
     "pause that a colleague ends by abandoning": "exchange-none,4.16,3,ssh,resume,23010427,login=none,"
     "backups=local,saved=none,faults=lasting,leaves=unattended,at=762,hours=72,returns=colleague,"
     "update=minor,ipv6,long-names",

@@ -204,12 +204,14 @@ def release_pools(
     has_taken_vote = any(
         history.get_step(step.key).has_started for step in steps if step.effects & _TAKES_VOTE
     )
+    # A learner's rollout is still to come, whoever has added it.
+    has_learner = any(row.member.learner for row in assess_cluster(cluster.view()).health.members)
     for name in replacement.paused_pools:
         pause, resume = (history.get_step(_make_key(verb, name)) for verb in ("pause", "resume"))
         pool = _fetch_pool(cluster, name) if pause.has_started and not resume.succeeded else None
         if pool is None or pool.pause_mark != mark:
             continue
-        if pool.paused and (pool.updating or has_taken_vote):
+        if pool.paused and (pool.updating or has_taken_vote or has_learner):
             view = cluster.refresh_view(POLL_TIMEOUT)
             if not is_settled(view) if pool.updating else _lacks_spare_vote(view, replacement):
                 is_complete = False
