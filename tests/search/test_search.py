@@ -425,6 +425,17 @@ def test_exchange_that_is_resumed_after_the_old_host_has_left_finishes(trials, s
     assert result.outcome is Outcome.FINISHED, format_failure(result)
 
 
+@pytest.mark.tier("all")
+def test_silent_host_that_has_joined_while_a_restore_was_stopped_gets_its_own_advice(trials):
+    """It is no longer one to keep off. Its cure is at its console, which is beyond the simulated user."""
+    case = (
+        "restore-survivor,4.16,3,ssh,resume,23011929,login=none,backups=in-store,saved=outdated,"
+        "faults=lasting,leaves=by-hand,at=806,hours=336,later=stopped-majority,returns=colleague,no-backup"
+    )
+    last_advice = [line for line in trials.run(parse_case(case)).timeline if "advice:" in line][-1]
+    assert "node-down" in last_advice
+
+
 @pytest.mark.tier("ci")
 def test_restore_stops_if_etcd_answers_on_a_host_that_was_confirmed_to_be_off(trials):
     events = "machine-set-activated:0:108:question:left:20,leader-changes:1:359:before:running:0"

@@ -60,9 +60,9 @@ def read_records(decision: RestoreTargets, watched: Mapping[str, Mapping[str, An
 def list_cleared_nodes(
     decision: RestoreTargets, watched: Mapping[str, Mapping[str, Any]]
 ) -> list[ControlPlaneNode]:
-    """List the hosts that need not be off any more, because this run has put their old data out of use."""
+    """List the hosts that need not be off any more, because their old data is out of use."""
     records = read_records(decision, watched).items()
-    return [node for node, record in records if record.moved_to and record.is_harmless]
+    return [node for node, record in records if (record.moved_to or record.has_joined) and record.is_harmless]
 
 
 def describe_returns(decision: RestoreTargets, run: StepContext | RunHistory) -> str:

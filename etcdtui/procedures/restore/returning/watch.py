@@ -124,6 +124,8 @@ class HostWatch:
             problem = "Its etcd responds, but SSH does not reach it."
             record = replace(known or ReturnedHost(), is_running=True, has_run=True, had_quorum=True)
             self._record(report, replace(record, problem=problem))
+        elif has_joined(context, self.decision, self.node):  # perhaps while the run was stopped
+            self._record(report, replace(_end_problem(known or ReturnedHost()), has_joined=True))
         elif recovery is not None and recovery.link.problem is None:  # otherwise our own link may be down
             self.idle_at = context.now()
             if known:
