@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from importlib import import_module
 from itertools import pairwise
 from typing import Any, get_type_hints
@@ -16,7 +16,6 @@ from etcdtui.etcd.commands import upgrade_legacy_script
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
-from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.procedure import DecisionT, Procedure, Step
 from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunRecord
@@ -97,53 +96,21 @@ def read_decision(run: RunRecord, decision_type: type[DecisionT]) -> DecisionT |
 
 
 def rebuild_for_resume(run: RunRecord) -> Procedure:
-    """Rebuild an interrupted run with its planned steps and any it now needs. Raises NotAllowed."""
+    """Rebuild an interrupted run, if it has today's steps and commands. Raises NotAllowed."""
     procedure = rebuild_procedure(run)
-    steps = select_resumed_steps(procedure, [step.key for step in run.steps], build_history(run.entries))
-    if steps is None or not _are_commands_unchanged(steps, run.steps):
+    if not run.has_current_questions or _list_commands(procedure.steps) != _list_commands(run.steps):
         message = f"“{run.title}” was planned by etcdtui {run.version}, which used different steps."
         raise NotAllowed(message, _OTHER_VERSION_HINT, code=Refusal.UNREADABLE_RECORD)
-    return replace(procedure, steps=steps)
+    return procedure
 
 
-def select_resumed_steps(
-    procedure: Procedure, recorded_keys: Sequence[str], history: RunHistory
-) -> tuple[Step, ...] | None:
-    """Return the steps with which a run is resumed or taken over, or None if it was planned with others."""
+def _list_commands(steps: Sequence[Step | PlannedStep]) -> list[tuple[str, str, list[str]]]:
+    """The text of a script may be corrected between versions, so it is left out.
 
-    def is_needed(step: Step) -> bool:
-        if step.key in recorded_keys:
-            return True
-        if step.replaces in recorded_keys:
-            return not history.get_step(step.replaces).is_settled
-        return not step.added_later
-
-    steps = tuple(filter(is_needed, procedure.steps))
-    # Apart from those that are replaced or added on resume, the steps must be the ones that were recorded.
-    exempt_keys = {step.key for step in steps if step.added_on_resume}.difference(recorded_keys)
-    for step in procedure.steps:
-        if step.replaces in recorded_keys:
-            exempt_keys |= {step.key, step.replaces}
-    keys = [step.key for step in steps if step.key not in exempt_keys]
-    expected_keys = [key for key in recorded_keys if key not in exempt_keys]
-    if procedure.was_reordered:
-        keys, expected_keys = sorted(keys), sorted(expected_keys)
-    return steps if keys == expected_keys else None
-
-
-def _are_commands_unchanged(steps: Sequence[Step], recorded_steps: Sequence[PlannedStep]) -> bool:
-    """Compare the host and command of each step that is kept, without the text of scripts.
-
-    That text may be corrected between versions. A script is identified by the name that follows it (its
-    ``$0``), which must change whenever its arguments or effects do.
+    A script is identified by the name that follows it (its ``$0``), which must change whenever its arguments
+    or effects do.
     """
-    recorded = {step.key: (step.host, _strip_script(step.argv)) for step in recorded_steps}
-    replaced_keys = {step.replaces for step in steps}
-    return all(
-        recorded[step.key] == (step.host, _strip_script(step.argv))
-        for step in steps
-        if step.key in recorded and step.key not in replaced_keys and step.replaces not in recorded
-    )
+    return [(step.key, step.host, _strip_script(step.argv)) for step in steps]
 
 
 def _strip_script(argv: tuple[str, ...]) -> list[str]:

@@ -468,15 +468,9 @@ class Step:
     derive_changes: ChangesFromHistory | None = None
     undoes: str = ""  # key of an earlier step whose changes this one undoes
 
-    # -- Runs that another machine or an earlier release began
+    # -- Runs that another machine began
     # Its result is on this machine. Whoever takes the run over repeats it, unless this later step is over.
     local_until: str = ""
-    # Added after a release. A run that was planned without this step resumes without it.
-    added_later: bool = False
-    # Like ``added_later``, but such a run cannot finish without this step, so it is added on resume.
-    added_on_resume: bool = False
-    # The key of a manual step of earlier releases. A run that has yet to do that step gets this one instead.
-    replaces: str = ""
 
     @property
     def argv(self) -> tuple[str, ...]:
@@ -603,7 +597,6 @@ class Procedure:
     # The keys of the step that confirms a loss of data, and of the one that brings it about
     confirmation: str = ""
     irreversible_step: str = ""
-    was_reordered: bool = False  # a run of an earlier release resumes in today's order of its steps
 
     # -- For a replacement
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter

@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import re
 import time
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -23,6 +24,8 @@ from etcdtui.procedures.states import Ending, StepState
 
 OUTPUT_TAIL_CHARS = 16 * 1024  # how much of one command's output is kept
 SCHEMA_VERSION = 2  # of the parameters in a header; ``migration`` reads version 1
+# Raise this whenever the meaning of a question changes: equal steps do not show that.
+OLDEST_RESUMABLE_VERSION = (0, 9, 0)
 
 
 class JournalError(EtcdTuiError):
@@ -156,6 +159,11 @@ class RunRecord:
     def is_unfinished(self) -> bool:
         """Whether the run has no end, because it was interrupted or is still running (see ``is_alive``)."""
         return self.ending is None and not self.abandon_reason
+
+    @property
+    def has_current_questions(self) -> bool:
+        """Whether its user was asked what this version would ask at the same steps."""
+        return tuple(map(int, re.findall("[0-9]{1,9}", self.version)[:3])) >= OLDEST_RESUMABLE_VERSION
 
     @property
     def is_resumable(self) -> bool:

@@ -59,7 +59,6 @@ def make_final_steps(decision: RecoverDecision, bodies: Mapping[str, ObjectBody]
             LocalWork(_wait_for_objects(decision, bodies)),
             skippable=False,
             changes=(),
-            added_on_resume=True,
         ),
         Step(
             _OWNERS_STEP,
@@ -67,7 +66,6 @@ def make_final_steps(decision: RecoverDecision, bodies: Mapping[str, ObjectBody]
             "Links the recovered objects to those of their owners that exist by now.",
             LocalWork(_restore_owners(decision, bodies)),
             changes=(StepChange("recovered objects get their owners back"),),
-            added_on_resume=True,
         ),
         Step(
             "report",

@@ -462,7 +462,6 @@ def _make_compaction_steps(
         explanation="Defragmenting reclaims only the pages that are already free.",
         goal=compact_step.goal,
         skippable=False,
-        added_later=True,
     )
     return defragment_steps.adapt_job_step_to_pod(compact_step), wait_step
 

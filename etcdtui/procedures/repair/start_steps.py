@@ -340,7 +340,6 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
                 "its kubelet was restarted if needed", host=decision.host, planned="etcd's pod is running"
             ),
         ),
-        added_on_resume=True,
     )
     return replace(step, goal=None, estimate=0.0), pod_step
 

@@ -1,7 +1,7 @@
 """The order of a restore's steps. To add a step, write it in ``steps/`` and list it here.
 
 A step declares what it moves on a host in ``changes``, using ``steps/moved_files``, and the undo follows
-those declarations. With ``added_later``, a restore that was started without the step resumes without it.
+those declarations.
 """
 
 from __future__ import annotations
@@ -214,7 +214,6 @@ def make_restore_procedure(
             incomplete=describe_missing_nodes(decision),
             # If no host has data left, only the backup says which cluster this is.
             openshift_id=decision.backup.openshift_id if isinstance(decision, RestoreDecision) else "",
-            was_reordered=True,
             action="Start",
             noun="restore",
             keep_off_confirmation=next((step.key for step in make_confirm_off_steps(decision)), ""),

@@ -45,15 +45,12 @@ def rebuild_shared_run(
     # This plan has the other machine's commands, so only the keys and kinds of its steps are used.
     original = registry.build_from_parameters(record.kind, record.run, cluster.name, record.parameters)
     history = build_history(record.entries)
-    planned = registry.select_resumed_steps(original, record.step_keys, history)
-    if planned is None:
+    if [step.key for step in original.steps] != list(record.step_keys):
         raise ValueError("it has other steps")
     names = match_hosts(record, cluster.view())
     decision = DecisionAdapter(cluster, names).adapt(original.decision)
     procedure = registry.load_builder(record.kind)(run_id, cluster.view().name, decision)
     steps = _match_steps(original, procedure, names)
-    kept_keys = {steps[step.key].key for step in planned if step.key in steps}
-    procedure = replace(procedure, steps=tuple(step for step in procedure.steps if step.key in kept_keys))
     entries = []
     for entry in (*record.entries, *_assume_start(record, steps, cluster)):
         step = steps.get(entry.step)

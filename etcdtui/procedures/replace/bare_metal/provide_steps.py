@@ -322,7 +322,7 @@ class HostProvision:
                 alternatives=Advice("Read why:", ShellCommand(MACHINE_LOG_COMMAND)),
             ),
         )
-        return replace(step, skippable=True, added_on_resume=True)
+        return replace(step, skippable=True)
 
     def _find_node(self, fleet: Fleet) -> tuple[str, list[str]]:
         """Return the name and the addresses of the new Node. Raises NotAllowed."""

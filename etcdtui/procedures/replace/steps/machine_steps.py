@@ -121,7 +121,6 @@ def make_machine_gone_step(decision: ReplaceDecision) -> Step:
             alternatives="A disruption budget or another cordoned control plane node can delay the drain.",
         ),
         changes=(),
-        added_later=True,
     )
 
 

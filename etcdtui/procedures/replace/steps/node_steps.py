@@ -199,7 +199,6 @@ def make_static_pods_steps(decisions: Sequence[ReplaceDecision]) -> tuple[Step, 
         ),
         changes=(),
         cancel_note="The operators continue.",
-        added_later=True,
     )
     return (step,)
 

@@ -26,7 +26,6 @@ def make_check_address_step(decision: RestoreTargets) -> Step:
         host=decision.recovery.host,
         goal=Goal(_check_addresses(decision), 2 * FAILOVER_SECONDS),
         estimate=5.0,
-        added_later=True,
     )
 
 

@@ -47,7 +47,6 @@ def make_end_backoff_step(decision: RestoreTargets) -> Step:
             StepChange("its kubelet was restarted", host=node.host, planned="an API server is running"),
         ),
         derive_changes=list_kubelet_changes,
-        added_on_resume=True,
     )
 
 

@@ -50,7 +50,6 @@ from etcdtui.procedures.restore.steps.rollout import (
     make_members_joined_check,
     make_redeploy_change,
     make_wait_for_members_step,
-    replace_manual_rollout,
     wrap_with_guard_steps,
 )
 from etcdtui.text import format_duration, join_with_and, sanitize
@@ -127,7 +126,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         changes=(),
     )
     members_step = replace(make_wait_for_members_step(decision), estimate=5.0)  # They join in the rollout.
-    return replace_manual_rollout(
+    return (
         *wrap_with_guard_steps(decision, redeploy_step, members_step),
         stable_step,
     )

@@ -54,7 +54,6 @@ def make_former_nodes_step(decision: RestoreTargets) -> Step:
         changes=(StepChange("the nodes of replaced hosts are deleted"),),
         derive_changes=_list_changes,
         permissions=(make_permission("delete", NODES_PATH), POOL_PERMISSION),
-        added_later=True,
     )
 
 

@@ -57,7 +57,6 @@ def make_clear_nospace_step(decision: RestoreTargets) -> Step:
         cancel_note="The run stops when etcdctl has finished.",
         changes=(StepChange("the full database was compacted", planned="a full database is compacted"),),
         estimate=2.0,
-        added_later=True,
     )
 
 

@@ -60,7 +60,6 @@ def make_api_server_steps(
         polls=PollScope.NOTHING,
         changes=(StepChange("API servers were restarted", planned="API servers without etcd are restarted"),),
         derive_changes=lambda history: (),  # nothing is left to undo
-        added_on_resume=True,
     )
     return (step,)
 

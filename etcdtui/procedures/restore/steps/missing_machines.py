@@ -44,7 +44,6 @@ def make_machines_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         explanation="Where Machines are used, the operator adds no member on a host without one.",
         goal=Goal(_check_machines_exist(decision), MACHINE_TIMEOUT),
         estimate=1.0,
-        added_later=True,
     )
     return (step,) if decision.reachable_others else ()
 

@@ -122,7 +122,6 @@ def make_return_file_step(
         skippable=False,
         changes=(StepChange(f"{path} was moved back", host=node.host, planned=f"{path} is back in place"),),
         estimate=5.0,
-        added_later=True,
     )
 
 

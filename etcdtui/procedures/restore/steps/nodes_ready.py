@@ -76,7 +76,7 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             )
         ),
     )
-    return (make_former_nodes_step(decision), *(replace(step, replaces="nodes") for step in steps))
+    return (make_former_nodes_step(decision), *steps)
 
 
 def _add_approval_changes(step: Step, estimate: float = 10.0) -> Step:
@@ -98,7 +98,7 @@ def make_late_approval_step() -> Step:
     step = make_known_node_approver().make_step(
         "approve late", "Approve late certificate requests", _LATER_REQUESTS_NOTE
     )
-    return replace(_add_approval_changes(step), added_on_resume=True)
+    return _add_approval_changes(step)
 
 
 def _list_unready_nodes(decision: RestoreTargets, context: StepContext) -> list[str]:

@@ -51,7 +51,6 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         skippable=False,
         # Only the script reads that file, and the next installer writes it again.
         changes=(StepChange(f"the revision label in {path} is {UNUSED_REVISION}", host=node.host),),
-        added_on_resume=True,
     )
     return (step,)
 

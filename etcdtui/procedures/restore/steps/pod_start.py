@@ -67,7 +67,6 @@ def make_pod_start_step(decision: RestoreTargets, key: str = step_keys.START_RES
         derive_changes=lambda history: (
             replace(change, is_certain=history.succeeded and not history.facts.get(NOT_RESTARTED_FACT)),
         ),
-        added_on_resume=True,
     )
 
 

@@ -92,7 +92,6 @@ def _make_raise_step(host: str, action: LocalWork, method: str, change: str) -> 
         polls=PollScope.MEMBERS,
         estimate=10.0,
         changes=(StepChange(change, host=host),),
-        added_on_resume=True,
     )
 
 
@@ -118,7 +117,6 @@ def make_read_caches_step(decision: RestoreTargets) -> Step:
         explanation="The restored etcd must start above it, even if no database has it any more.",
         goal=Goal(read_caches, polls=PollScope.NOTHING),
         skip_if=check_script_started(),
-        added_on_resume=True,
     )
 
 

@@ -63,7 +63,7 @@ def make_ovn_restart_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """
     if not decision.ovn:
         return ()
-    steps = (
+    return (
         _make_choice_step(),
         *(
             replace(step, skip_if=_check_not_chosen(OvnCleanup.PER_NODE))
@@ -71,7 +71,6 @@ def make_ovn_restart_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         ),
         _make_manual_ovn_step(),
     )
-    return tuple(replace(step, replaces=MANUAL_STEP_KEY) for step in steps)
 
 
 def _make_per_node_steps(decision: RestoreDecision) -> tuple[Step, ...]:
@@ -108,7 +107,6 @@ def _make_choice_step() -> Step:
             alternatives=f"If you skip this, follow {OPENSHIFT_DOC_TITLE} for OVN-Kubernetes yourself.",
         ),
         permissions=(make_permission("get", ovn.NETWORK_PATH), make_permission("get", CLUSTER_VERSION_PATH)),
-        added_on_resume=True,
     )
 
 
@@ -323,5 +321,4 @@ def _make_manual_ovn_step() -> Step:
         skip_if=_check_not_chosen(OvnCleanup.MANUAL),
         gate=Gate(GateKind.CONFIRM, prompt="Has OVN-Kubernetes been restarted on every node?"),
         prechecks=(lambda context: CheckResult(True, "You confirmed it.", {"restarted": True}),),
-        added_later=True,
     )

@@ -101,7 +101,6 @@ def make_record_members_step(decision: RestoreTargets) -> Step:
         is_protective=True,
         changes=(),
         estimate=1.0,
-        added_later=True,
     )
 
 
@@ -246,7 +245,6 @@ def make_wait_for_returned_step(decision: RestoreTargets) -> Step:
         explanation="The operator adds a member on each host that was off and has come back.",
         skip_if=_check_none_returned(decision),
         goal=watch_pods(Goal(check, ROLLOUT_TIMEOUT, usual_seconds=900.0)),
-        added_later=True,
     )
 
 

@@ -56,7 +56,7 @@ def make_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     others = {
         name: _make_redeploy_step(decision, name) for name in operators.OPERATOR_PATHS if name != "etcd"
     }
-    return replace_manual_rollout(
+    return (
         *wrap_with_guard_steps(
             decision, _make_redeploy_step(decision, "etcd"), make_wait_for_members_step(decision)
         ),
@@ -78,13 +78,7 @@ def _make_wait_for_redeployment_step(name: str, request: Step, rollout_count: in
         skip_if=check_skipped,
         goal=request.goal,
         estimate=request.estimate / rollout_count,
-        added_on_resume=True,
     )
-
-
-def replace_manual_rollout(*steps: Step) -> tuple[Step, ...]:
-    """Give these steps to a run whose release left the rollout to a user without a kubeconfig."""
-    return tuple(replace(step, replaces="by hand") for step in steps)
 
 
 def wrap_with_guard_steps(decision: RestoreTargets, *steps: Step) -> tuple[Step, ...]:
@@ -95,12 +89,7 @@ def wrap_with_guard_steps(decision: RestoreTargets, *steps: Step) -> tuple[Step,
     guard_on_step = replace(
         make_enable_guard_step(RESTORED_OVERRIDES_PLACEHOLDER), skip_if=_check_guard_stays_off(decision)
     )
-    # Releases up to 0.2.0 planned an etcd-only restore without these steps, and it could not finish.
-    return (
-        replace(guard_off_step, added_on_resume=decision.etcd_only),
-        *steps,
-        replace(guard_on_step, added_on_resume=decision.etcd_only),
-    )
+    return guard_off_step, *steps, guard_on_step
 
 
 def make_wait_for_members_step(decision: RestoreTargets) -> Step:

@@ -55,7 +55,6 @@ def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
                 "etcdtui still checks for a running installer.",
             )
         ),
-        added_later=True,
     )
 
 

@@ -24,7 +24,6 @@ def make_save_resources_step(decision: RestoreTargets) -> Step:
         polls=PollScope.MEMBERS,
         estimate=2.0,
         changes=(StepChange(f"the static pods' files are in {decision.saved_resources}", host=host),),
-        added_later=True,
     )
 
 

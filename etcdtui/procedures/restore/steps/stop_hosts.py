@@ -146,7 +146,6 @@ def make_start_kubelets_step(decision: RestoreTargets) -> Step:
         changes=(StepChange("stopped kubelets were started", planned="every kubelet is running"),),
         estimate=2.0,
         derive_changes=list_kubelet_changes,
-        added_on_resume=True,
     )
 
 
@@ -180,8 +179,6 @@ def make_recovery_kubelet_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         ),
         host=node.host,
         skip_if=check_unneeded,
-        added_later=True,
-        added_on_resume=False,
     )
     return (step,)
 
@@ -207,8 +204,6 @@ def make_stop_containers_step(decision: RestoreTargets, later_step_key: str) -> 
             StepChange("the pods' containers were stopped", planned="the pods' containers are stopped"),
         ),
         derive_changes=lambda history: (),  # the moved manifests stand for it
-        added_on_resume=True,
-        replaces=step_keys.PODS_STOPPED,  # which only waited for the kubelet
     )
 
 

@@ -55,7 +55,6 @@ def make_usual_pod_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         skip_if=_check_nothing_to_wait_for,
         goal=goal,
         estimate=ESTIMATED_START_SECONDS,
-        added_on_resume=True,
     )
     return (
         _make_replace_step(decision),
@@ -92,7 +91,6 @@ def _make_replace_step(decision: QuorumDecision) -> Step:
         already_done=_check_usual_pod_runs(decision),
         estimate=2.0,
         changes=(StepChange("etcd runs in its usual pod", host=host),),
-        added_on_resume=True,
     )
 
 
@@ -111,7 +109,6 @@ def _make_stop_step(decision: QuorumDecision) -> Step:
         changes=(
             StepChange("the script's pod was stopped", host=node.host, planned="the script's pod is stopped"),
         ),
-        added_on_resume=True,
     )
 
 

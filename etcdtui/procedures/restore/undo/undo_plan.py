@@ -371,7 +371,6 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         incomplete=describe_missing_nodes(second_restore) if second_restore else "",
         warning=f"{outlook.warning} {origin.doubt}".strip(),
         works_on_full_disks=second_restore is None,
-        was_reordered=True,
         noun="undo",
         inherits_changes=not decision.undo.was_restore_finished,
         prepares_without_lock=bool(undo.locking_run),

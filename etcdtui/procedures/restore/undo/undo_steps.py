@@ -233,7 +233,6 @@ def _make_pod_start_step(decision: RestoreTargets) -> Step:
         estimate=30.0,
         changes=(StepChange("kubelets were restarted", planned="the kubelets have started the pods"),),
         derive_changes=list_kubelet_changes,
-        added_on_resume=True,
     )
 
 

@@ -150,7 +150,6 @@ def make_test_watch_step(decision: RestoreTargets) -> Step:
         action=LocalWork(_test_old_watch(decision)),
         estimate=5.0,
         changes=(),
-        added_on_resume=True,
     )
 
 
