@@ -27,19 +27,6 @@ _EXEC_IN_CONTAINER_OR_ON_HOST_SCRIPT = (
     f"bin=$1 ca=$2 cert=$3 key=$4; shift 4; {_TRY_CONTAINERS.replace(' | head', ' 2>/dev/null | head')}; "
     'exec env "PATH=$bin:$PATH" "ETCDCTL_CACERT=$ca" "ETCDCTL_CERT=$cert" "ETCDCTL_KEY=$key" "$@"'
 )
-# Found in the journals of earlier versions. It wrongly matches the containers of other pods too.
-_LEGACY_EXEC_IN_CONTAINER_SCRIPT = (
-    'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
-    '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
-    'echo "no container of etcd runs here" >&2; exit 1'
-)
-_SCRIPT_BY_LEGACY_SCRIPT = {
-    _LEGACY_EXEC_IN_CONTAINER_SCRIPT: _EXEC_IN_CONTAINER_SCRIPT,
-    **{  # Up to 0.8.0, these left crictl its own limit of 2 s.
-        script.replace(f" {CRICTL_TIMEOUT_OPTION}", ""): script
-        for script in (_EXEC_IN_CONTAINER_SCRIPT, _EXEC_IN_CONTAINER_OR_ON_HOST_SCRIPT)
-    },
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,11 +103,6 @@ def _make_container_prefix(access: ClientAccess) -> tuple[str, ...]:
     if access.find_container_by_name:
         return (*access.sudo, "sh", "-c", _EXEC_IN_CONTAINER_SCRIPT, access.crictl)
     return (*access.sudo, access.crictl, CRICTL_TIMEOUT_OPTION, "exec", access.container)
-
-
-def upgrade_legacy_script(arg: str) -> str:
-    """Return an argument of a recorded command, replacing the faulty script of an earlier version."""
-    return _SCRIPT_BY_LEGACY_SCRIPT.get(arg, arg)
 
 
 def make_endpoint_status_command(

@@ -34,7 +34,6 @@ from etcdtui.procedures.engine.jobs.unfinished_jobs import (
 from etcdtui.procedures.engine.locking.locks import release_leftover_locks
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Procedure, Step
 from etcdtui.procedures.engine.session import make_state_event
-from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
 from etcdtui.procedures.kinds import get_kind, make_read_only_error
@@ -495,14 +494,11 @@ def _confine_local_rule(run: RunRecord) -> RunRecord:
     if run.cluster == run.recorded_cluster or run.schema > SCHEMA_VERSION:
         return run
     try:
-        parameters = run.parameters
-        if run.schema != SCHEMA_VERSION:
-            parameters = migrate_parameters(run.kind, parameters)
         # A directory that the rules already name takes precedence.
-        rules = {"directory": str(get_backups_directory(run.recorded_cluster)), **parameters["rules"]}
-    except (AttributeError, LookupError, TypeError, ValueError):
+        rules = {"directory": str(get_backups_directory(run.recorded_cluster)), **run.parameters["rules"]}
+    except (KeyError, TypeError):
         return run  # there are no rules, or the record is damaged, which resuming will report
-    return replace(run, parameters={**parameters, "rules": rules}, schema=SCHEMA_VERSION)
+    return replace(run, parameters={**run.parameters, "rules": rules})
 
 
 def _has_locked_hosts(run: RunRecord) -> bool:

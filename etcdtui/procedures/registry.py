@@ -12,12 +12,10 @@ import msgspec
 
 from etcdtui.advice_text import Advice
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.etcd.commands import upgrade_legacy_script
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
 from etcdtui.procedures.engine.procedure import DecisionT, Procedure, Step
-from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunRecord
 from etcdtui.procedures.kinds import KINDS
 
@@ -45,11 +43,8 @@ def rebuild_procedure(run: RunRecord) -> Procedure:
         message = f"“{run.title}” was started by a newer etcdtui, version {run.version}."
         raise NotAllowed(message, _OTHER_VERSION_HINT, code=Refusal.UNREADABLE_RECORD)
     try:
-        stored = (
-            run.parameters if run.schema == SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
-        )
-        procedure = build_from_parameters(run.kind, run.id, run.cluster_label, stored)
-        common_parameters = msgspec.convert(stored, _CommonParameters)
+        procedure = build_from_parameters(run.kind, run.id, run.cluster_label, run.parameters)
+        common_parameters = msgspec.convert(run.parameters, _CommonParameters)
         return prepend_debug_pod_steps(procedure, common_parameters.debug_pods)
     except DAMAGED_RECORD_ERRORS as exc:
         raise NotAllowed(
@@ -68,22 +63,8 @@ def build_from_parameters(kind: str, run_id: str, cluster: str, stored: Mapping[
     """Raises DAMAGED_RECORD_ERRORS."""
     build = load_builder(kind)
     # The annotation of ``build`` says which class the stored decision is converted to.
-    decision = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decision"])
+    decision = msgspec.convert(stored, get_type_hints(build)["decision"])
     return build(run_id, cluster, decision)
-
-
-def _correct_scripts(stored: object) -> object:
-    """Update the scripts in a stored decision.
-
-    Some decisions hold whole commands, including the scripts of the version that planned them.
-    """
-    if isinstance(stored, str):
-        return upgrade_legacy_script(stored)
-    if isinstance(stored, Mapping):
-        return {key: _correct_scripts(value) for key, value in stored.items()}
-    if isinstance(stored, list | tuple):
-        return [_correct_scripts(value) for value in stored]
-    return stored
 
 
 def read_decision(run: RunRecord, decision_type: type[DecisionT]) -> DecisionT | None:

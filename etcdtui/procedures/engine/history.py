@@ -126,7 +126,7 @@ class RunHistory:
                 with suppress(ValueError):
                     step_history.state = StepState(entry.get_text("state"))
                     step_history.message = entry.get_text("sentence")
-                    step_history.facts = read_step_facts(entry)
+                    step_history.facts = entry.step_facts
             case "command":
                 step_history.announced = True
                 step_history.job_id = entry.get_text("job")
@@ -150,16 +150,6 @@ class RunHistory:
             case "attempt":
                 number = entry.facts.get("number")
                 step_history.start_attempt(number if isinstance(number, int) else step_history.attempt + 1)
-
-
-def read_step_facts(entry: JournalEntry) -> Mapping[str, Any]:
-    """Return the facts of a step. Older records have none, so they are parsed from the entry's message."""
-    facts = entry.facts.get("facts")
-    if isinstance(facts, dict):
-        return facts
-    from etcdtui.procedures.journal.migration import parse_legacy_facts  # only for runs of older versions
-
-    return parse_legacy_facts(entry.get_text("sentence"))
 
 
 def build_history(entries: Iterable[JournalEntry]) -> RunHistory:

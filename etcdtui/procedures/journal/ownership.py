@@ -15,7 +15,7 @@ from etcdtui.config.clusters import ClusterConfig
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.model.backups.origin import Origin
 from etcdtui.model.membership.members import MemberList
-from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalError, RunRecord
+from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 
 _ID_FIELDS = frozenset({"cluster_id", "id", "member", "leader", "to"})
@@ -127,19 +127,10 @@ def identify_run(run: RunRecord, members: MemberList | None) -> Origin:
 
 
 def _collect_evidence(run: RunRecord) -> tuple[set[int], set[str]]:
-    """Return the etcd IDs and the URLs in a run's decision. Both are empty if the record is damaged."""
-    # Imported late, because it is rarely needed at startup.
-    from etcdtui.procedures.journal.migration import migrate_parameters
-
-    try:
-        decision = (
-            run.parameters if run.schema >= SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
-        )
-    except (AttributeError, LookupError, TypeError, ValueError):
-        return set(), set()
+    """Return the etcd IDs and the URLs in a run's decision."""
     ids: set[int] = set()
     urls: set[str] = set()
-    for field, value in _iterate_leaves("", decision):
+    for field, value in _iterate_leaves("", run.parameters):
         if field in _ID_FIELDS and type(value) is int and value:  # isinstance would accept a bool
             ids.add(value)
         elif isinstance(value, str):

@@ -17,8 +17,9 @@ import msgspec
 
 from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import OperatorProcess
-from etcdtui.errors import EtcdTuiError
+from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.procedures.journal.migration import migrate_parameters, parse_legacy_facts
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
 
@@ -45,6 +46,12 @@ class JournalEntry:
     def get_text(self, key: str) -> str:
         value = self.facts.get(key, "")
         return value if isinstance(value, str) else ""
+
+    @property
+    def step_facts(self) -> Mapping[str, Any]:
+        """What a "state" entry records for later steps. In 0.1.0, only its message said that."""
+        facts = self.facts.get("facts")
+        return facts if isinstance(facts, dict) else parse_legacy_facts(self.get_text("sentence"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +87,7 @@ class RunRecord:
     kind: str
     cluster: str
     title: str
-    # as stored; ``registry.rebuild_procedure`` turns them into the decision
+    # in the current schema; ``registry.rebuild_procedure`` turns them into the decision
     parameters: Mapping[str, Any]
     steps: tuple[PlannedStep, ...]
     started_at: float
@@ -89,7 +96,7 @@ class RunRecord:
     entries: tuple[JournalEntry, ...]
     path: Path
     unreadable_lines: int = 0
-    schema: int = SCHEMA_VERSION
+    schema: int = SCHEMA_VERSION  # higher if a newer etcdtui wrote the record
     own_cluster_name: str = ""  # set if ``cluster`` is an address, and that cluster is open
 
     @property
@@ -143,7 +150,7 @@ class RunRecord:
 
     @property
     def was_taken_over(self) -> bool:
-        """Whether it went on elsewhere. It also counts as abandoned, which earlier versions understand."""
+        """Whether it went on elsewhere. It also counts as abandoned."""
         return any(entry.kind == "abandoned" and entry.facts.get("taken_over") for entry in self.entries)
 
     @property
@@ -210,7 +217,7 @@ class RunRecord:
 
     @property
     def last_step(self) -> PlannedStep | None:
-        """The last step that was reached. One that was added on resume is only known by its key."""
+        """The last step that was reached. One that the header lacks is only known by its key."""
         key = next((entry.step for entry in reversed(self.entries) if entry.step), "")
         return next((step for step in self.steps if step.key == key), PlannedStep(key, key) if key else None)
 
@@ -266,7 +273,7 @@ def read_record(path: Path) -> RunRecord | None:
         kind=plan.procedure,
         cluster=plan.cluster,
         title=plan.title,
-        parameters=plan.parameters,
+        parameters=_read_parameters(plan),
         steps=plan.steps,
         started_at=header.at,
         who=who,
@@ -274,8 +281,17 @@ def read_record(path: Path) -> RunRecord | None:
         entries=tuple(entries),
         path=path,
         unreadable_lines=unreadable_lines,
-        schema=plan.schema,
+        schema=max(plan.schema, SCHEMA_VERSION),
     )
+
+
+def _read_parameters(header: RunHeader) -> Mapping[str, Any]:
+    if header.schema >= SCHEMA_VERSION:
+        return header.parameters
+    try:
+        return migrate_parameters(header.procedure, header.parameters)
+    except (AttributeError, ConfigError, LookupError, RecursionError, TypeError, ValueError):
+        return {}  # the record still opens, and rebuilding its plan reports the damage
 
 
 def _parse_entry(run_id: str, line: bytes) -> JournalEntry | None:
@@ -284,7 +300,7 @@ def _parse_entry(run_id: str, line: bytes) -> JournalEntry | None:
         facts = {key: value for key, value in raw.items() if key not in {"at", "kind", "step"}}
         time.localtime(raw["at"])  # reject a time that cannot be displayed
         return JournalEntry(run_id, float(raw["at"]), str(raw["kind"]), str(raw.get("step", "")), facts)
-    except (ArithmeticError, AttributeError, KeyError, OSError, TypeError, ValueError):
+    except (ArithmeticError, AttributeError, KeyError, OSError, RecursionError, TypeError, ValueError):
         return None
 
 

@@ -1,6 +1,6 @@
 """Presents a run that names its cluster or a host by an address under their own names.
 
-The file is left as it is, so that the version that wrote it can still read it.
+The file is left as it is.
 
 A decision's field that names a host belongs in ``HOST_FIELDS``, so that it is renamed too.
 """
@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, RunRecord
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 
 HOST_FIELDS = frozenset({"host", "second", "beside", "bare", "hosts_with_data", "unread_hosts", "oc_host"})
 """The fields of decisions that name hosts."""
@@ -28,8 +28,7 @@ def has_host(parameters: Mapping[str, Any], name: str) -> bool:
 
 def needs_new_host_name(run: RunRecord, old: str, new: str) -> bool:
     """A run that has both names took them for two hosts, whose steps must stay apart."""
-    parameters = _migrate(run).parameters
-    return has_host(parameters, old) and not has_host(parameters, new)
+    return has_host(run.parameters, old) and not has_host(run.parameters, new)
 
 
 def rename_host(run: RunRecord, old: str, new: str) -> RunRecord:
@@ -39,7 +38,6 @@ def rename_host(run: RunRecord, old: str, new: str) -> RunRecord:
         facts = _rename_values(entry.facts, _RENAMED_FIELDS, old, new)
         return replace(entry, step=rename_step_key(entry.step, old, new), facts=facts)
 
-    run = _migrate(run)
     steps = (
         replace(step, key=rename_step_key(step.key, old, new), host=new if step.host == old else step.host)
         for step in run.steps
@@ -60,17 +58,6 @@ def rename_cluster(run: RunRecord, name: str) -> RunRecord:
 def rename_step_key(key: str, old: str, new: str) -> str:
     """The key of a step that is repeated for each host ends in the host's name."""
     return key.removesuffix(old) + new if key.endswith(f" {old}") else key
-
-
-def _migrate(run: RunRecord) -> RunRecord:
-    if run.schema >= SCHEMA_VERSION:
-        return run
-    from etcdtui.procedures.journal.migration import migrate_parameters  # rarely needed at startup
-
-    try:
-        return replace(run, parameters=migrate_parameters(run.kind, run.parameters), schema=SCHEMA_VERSION)
-    except (AttributeError, LookupError, TypeError, ValueError):
-        return run  # it is damaged, which resuming will report
 
 
 def _rename_values(value: Any, fields: Collection[str], old: str, new: str, field: str = "") -> Any:

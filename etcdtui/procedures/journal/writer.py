@@ -28,6 +28,7 @@ from etcdtui.config.user import get_state_directory
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import LocalFileError, write_file_atomically
 from etcdtui.procedures.journal.reader import (
     JournalEntry,
     JournalError,
@@ -213,16 +214,13 @@ class Journal:
     def assign_clusters(self, run_id: str, *clusters: str) -> None:
         """Save the current names of a run's cluster. Raises JournalError.
 
-        They go into a separate file, because earlier versions may still read or write the record itself.
+        They go into a separate file, because a running process holds the lock on the record.
         """
         path = self._get_record_path(run_id).with_suffix(_ASSIGNMENT_SUFFIX)
         try:
-            descriptor, temporary = tempfile.mkstemp(dir=self.directory, prefix=".")
-            with open(descriptor, "w", encoding="utf-8") as file:
-                json.dump(clusters, file)
-            os.replace(temporary, path)
-        except OSError as exc:
-            raise _make_write_error(path, exc) from exc
+            write_file_atomically(path, json.dumps(clusters).encode())
+        except LocalFileError as exc:
+            raise JournalError(exc.message, exc.hint) from exc
 
     def read_assigned_clusters(self, run: RunRecord) -> tuple[str, ...]:
         """Return the names that ``assign_clusters`` saved.
@@ -231,7 +229,7 @@ class Journal:
         """
         try:
             names = json.loads(run.path.with_suffix(_ASSIGNMENT_SUFFIX).read_bytes())
-        except (OSError, ValueError):
+        except (OSError, RecursionError, ValueError):
             return ()
         return tuple(map(str, names)) if isinstance(names, list) else ()
 

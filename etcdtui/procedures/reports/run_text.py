@@ -9,10 +9,8 @@ from collections.abc import Iterator, Sequence
 
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.step_text import list_step_details
-from etcdtui.procedures.engine.history import read_step_facts
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT
-from etcdtui.procedures.journal.former_fields import add_former_fields
-from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, RunRecord
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.reports.run_steps import StepResult, describe_incompleteness, list_step_results
@@ -179,7 +177,7 @@ def _format_entry(entry: JournalEntry, number: str) -> list[str]:
             return [f"{prefix}{_describe_resumption(entry)}"]
         case "state":
             message = entry.get_text("sentence")
-            is_already_done = read_step_facts(entry).get(ALREADY_DONE_FACT) is True
+            is_already_done = entry.step_facts.get(ALREADY_DONE_FACT) is True
             state = "skipped" if is_already_done else entry.get_text("state")
             details = f": {sanitize(message, 1000)}" if message else ""
             return [f"{prefix}{state}{details}"]
@@ -251,6 +249,4 @@ def describe_run_state(run: RunRecord) -> str:
 def _format_entry_as_json(run: RunRecord, entry: JournalEntry) -> str:
     line = {"run": entry.run, "at": entry.at, "kind": entry.kind, "step": entry.step, **entry.facts}
     line.setdefault("cluster", run.cluster)
-    if entry.kind == "header" and run.schema == SCHEMA_VERSION:
-        line["parameters"] = add_former_fields(run.kind, run.parameters)
     return json.dumps(line)

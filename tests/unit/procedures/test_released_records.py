@@ -8,14 +8,11 @@ from itertools import product
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd import commands
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures import registry
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, read_record
-from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
-from etcdtui.procedures.member import leadership
-from etcdtui.procedures.reports.run_text import format_journal, format_run_details
+from etcdtui.procedures.reports.run_text import format_run_details
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
 from tests.support.records import RELEASED, read_released_headers, record_plan
 
@@ -83,7 +80,6 @@ def test_released_run_resumes_with_its_planned_steps_and_keeps_its_parameters(he
     assert (saved.decision, saved.debug_pods) == (migrated.decision, migrated.debug_pods)
     with_other_scripts = registry.rebuild_for_resume(replace(run, steps=tuple(map(change_script, run.steps))))
     assert list_planned_steps(with_other_scripts, run) == list_planned_steps(migrated, run)
-    assert_json_has_released_parameters(migrated, header, Journal(tmp_path / "new"))
 
 
 @pytest.mark.parametrize(
@@ -162,60 +158,3 @@ def test_quorum_restore_from_an_older_version_gains_the_quorum_guard_steps_on_re
         "guard on",
         "stable",
     ]
-
-
-def test_recorded_etcdctl_command_resumes_with_the_current_container_lookup():
-    released_script = (
-        'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
-        '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
-        'echo "no container of etcd runs here" >&2; exit 1'
-    )
-    argv = commands.make_move_leader_command(
-        commands.ClientAccess(container="4f2a").with_container_lookup, 2, "https://m1:2379"
-    )
-    released_argv = (*argv[:4], released_script, *argv[5:])
-    decision = leadership.LeadershipDecision(
-        1, "m1", leadership.LeadershipTransfer(2, "m2", "m1", released_argv)
-    )
-    plan = leadership.build("leader-1", "prod", decision)
-    assert [step.argv for step in registry.rebuild_for_resume(record_plan(plan)).steps] == [argv]
-
-
-def assert_contains(present, former, path):
-    """Later versions add fields. ``lost`` is a message, and ``watches`` now follows ``api``."""
-    if isinstance(former, dict):
-        for name in former:
-            assert name in present, f"{path}.{name}"
-            if name not in {"lost", "watches"}:
-                assert_contains(present[name], former[name], f"{path}.{name}")
-    elif isinstance(former, list):
-        assert len(present) == len(former), path
-        for present_item, former_item in zip(present, former, strict=True):
-            assert_contains(present_item, former_item, path)
-    else:
-        assert present == former, path
-
-
-def assert_json_has_released_parameters(procedure, header, journal):
-    record, run = journal.open_run(procedure, 1.0)
-    record.close()
-    (line,) = format_journal(journal, run.id, as_json=True)
-    printed = json.loads(line)["parameters"]
-    assert_contains(printed, run.parameters, "stored")
-    for name, former in header["parameters"].items():
-        if name.startswith("decided"):
-            assert_contains(json.loads(printed[name]), json.loads(former), name)
-        elif name == "undo":
-            assert printed[name].keys() >= json.loads(former).keys()
-        elif name not in run.parameters:
-            assert printed[name] == former, name
-
-
-@pytest.mark.parametrize("header", DISTINCT_HEADERS, ids=name_header)
-def test_json_of_a_damaged_run_has_its_parameters_as_stored(header, tmp_path):
-    names = registry.rebuild_for_resume(read_run_from_header(header, tmp_path)).make_header().parameters
-    for junk in (None, 7, [], {}, "x"):
-        stored = dict.fromkeys(names, junk)
-        read_run_from_header(header | {"parameters": stored, "schema": SCHEMA_VERSION}, tmp_path)
-        (line,) = format_journal(Journal(tmp_path), header["id"], as_json=True)
-        assert json.loads(line)["parameters"].items() >= stored.items()

@@ -173,6 +173,7 @@ class TestReading:
             b"\xff\xfe\x00",
             b"[1, 2]\n",
             b"null\n",
+            pytest.param(b"[" * 100_000 + b"\n", id="deeply nested"),
             b'{"at": 1e300, "kind": "x"}\n',
         ],
     )
