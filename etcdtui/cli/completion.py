@@ -41,14 +41,14 @@ def _print_script(commands: Commands, shell: str) -> int:
 def _add_value_completions(parser: argparse.ArgumentParser, file_completion: object) -> None:
     """Tell shtab how to complete topics, lab actions and paths, in ``parser`` and all its subcommands."""
     from etcdtui.lab.faults.actions import ACTIONS
-    from etcdtui.manual.pages import FORMER_TOPICS, list_pages
+    from etcdtui.manual.pages import list_pages
 
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             for command in action.choices.values():
                 _add_value_completions(command, file_completion)
         elif action.metavar == "TOPIC":
-            action.choices = [*(page.topic for page in list_pages()), *FORMER_TOPICS]
+            action.choices = [page.topic for page in list_pages()]
         elif action.metavar == "ACTION":
             action.choices = list(ACTIONS)
         elif _PATH_METAVAR_PATTERN.search(str(action.metavar)):

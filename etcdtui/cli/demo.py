@@ -46,8 +46,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         "--etcd-dir", type=parse_local_path, metavar="DIR", help="use the etcd in this directory"
     )
     release_help = "OpenShift release to simulate: 4.5, 4.10, 4.12, 4.16 (default), 4.19 or newest"
-    demo.add_argument("--release", dest="era", default="4.16", metavar="RELEASE", help=release_help)
-    demo.add_argument("--era", default=argparse.SUPPRESS, help=argparse.SUPPRESS)  # its former name
+    demo.add_argument("--release", default="4.16", metavar="RELEASE", help=release_help)
     demo.add_argument(
         "--ssh-server",
         choices=("auto", "openssh", "builtin"),
@@ -154,7 +153,7 @@ def start_lab(options: argparse.Namespace, nodes: int) -> Iterator[tuple[Lab, Cl
             nodes=nodes,
             etcd_dir=etcd_dir,
             ssh=ssh_server,
-            release=options.era,
+            release=options.release,
             store_name=DEMO_STORE_NAME,
             pace=DEMO_PACE,
             on_progress=print,

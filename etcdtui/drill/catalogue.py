@@ -380,34 +380,11 @@ DRILLS: tuple[Drill, ...] = (
 )
 
 
-RENAMED_DRILLS = {
-    "process-dead": "member-down",
-    "damaged-data": "crash-loop",
-    "wiped-data": "pod-not-up",
-    "expired-certificate": "slow-api",
-    "disk-full": "silent-logs",
-    "clock-off": "refused-tokens",
-    "machine-gone": "no-answer",
-    "address-reused": "ssh-is-back",
-    "newer-data": "no-writes",
-}
-"""Maps the former names of drills, which gave away the cause, to their current names."""
-
-
 def find_drill(name: str) -> Drill:
-    """Return the drill with that name.
-
-    Raises ConfigError for an unknown name, and suggests the drill's current name or the closest match.
-    """
+    """Return the drill with that name. Raises ConfigError, which suggests the closest match."""
     names = [drill.name for drill in DRILLS]
     requested = next((drill for drill in DRILLS if drill.name == name), None)
     if requested is None:
-        if name in RENAMED_DRILLS:
-            raise ConfigError(
-                f"The drill {name!r} is now called {RENAMED_DRILLS[name]!r}, because its old name gave away "
-                "the cause.",
-                Advice("Start it with:", ShellCommand(f"etcdtui demo --drill {RENAMED_DRILLS[name]}")),
-            )
         close_matches = difflib.get_close_matches(name.lower(), names, n=1, cutoff=0.6)
         hint = f"Did you mean {close_matches[0]!r}? " if close_matches else ""
         raise ConfigError(

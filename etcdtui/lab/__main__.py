@@ -45,7 +45,7 @@ def main(args: Sequence[str] | None = None, program_name: str = "python -m etcdt
             keys=options.keys,
             pace=options.pace,
             stop_seconds=options.stop_seconds,
-            release=options.era,
+            release=options.release,
             timezone=options.timezone,
             store_name=options.store_name,
             report=lambda line: print(line, flush=True),
@@ -127,15 +127,10 @@ def build_lab_parser(program_name: str) -> argparse.ArgumentParser:
     )
     up_parser.add_argument(
         "--release",
-        dest="era",
         default=releases.DEFAULT_RELEASE.name,
         choices=list(releases.LAB_RELEASES),
         help="OpenShift release whose scripts, pods and operators to imitate (default: "
         f"{releases.DEFAULT_RELEASE.name})",
-    )
-    # --era is a hidden alias of --release.
-    up_parser.add_argument(
-        "--era", choices=list(releases.LAB_RELEASES), default=argparse.SUPPRESS, help=argparse.SUPPRESS
     )
     up_parser.add_argument(
         "--timezone",

@@ -1,11 +1,11 @@
-"""The pages of the manual, their order in the index, and the topics of earlier versions."""
+"""The pages of the manual, and their order in the index."""
 
 from __future__ import annotations
 
 import difflib
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cache
 from itertools import dropwhile, takewhile
 from pathlib import Path
@@ -48,28 +48,6 @@ TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
     ),
 }
 """The index of the manual. Each topic is the name of a Markdown file in this directory."""
-
-FORMER_TOPICS: Mapping[str, tuple[str, str]] = {
-    "architecture": ("glossary", ""),
-    "cluster-faults": ("health", ""),
-    "cronjob": ("schedule", "Backing up with a CronJob"),
-    "figures": ("performance", ""),
-    "manifest": ("json", "Backup manifest"),
-    "objects": ("recover", "Extracting objects from a backup"),
-    "operator": ("openshift", "The etcd operator"),
-    "reach": ("access", ""),
-    "releases": ("openshift", "Differences between releases"),
-    "resume": ("interrupted", ""),
-    "retention": ("stores", "Retention"),
-    "space": ("maintenance", "What fills the database"),
-    "terms": ("glossary", ""),
-    "testing": ("tested", ""),
-    "verify": ("backup", "Verifying and rehearsing"),
-}
-"""Maps each topic that used to be a page to the page and the second-level heading that replaced it.
-
-The heading is empty if the whole page replaced it.
-"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,14 +132,11 @@ def list_pages() -> tuple[ManualPage, ...]:
 
 
 def find_page(topic: str) -> ManualPage:
-    """Return the page for a topic, a former topic or an alert name. Raises ConfigError with a suggestion."""
+    """Return the page for a topic or an alert name. Raises ConfigError with a suggestion."""
     pages_by_topic = {candidate.topic: candidate for candidate in list_pages()}
     query = topic.strip().lower().removesuffix(".md")
     if query in pages_by_topic:
         return pages_by_topic[query]
-    if query in FORMER_TOPICS:
-        current_topic, section = FORMER_TOPICS[query]
-        return replace(pages_by_topic[current_topic], section=section)
     alert_name = f"etcd{query.removeprefix('etcd')}"  # the user may omit the prefix
     if f"`{alert_name}`" in pages_by_topic["alerts"].text.lower():
         return pages_by_topic["alerts"]
@@ -182,7 +157,7 @@ def is_topic(query: str) -> bool:
 
 def _suggest_page(query: str, topics: list[str]) -> str:
     """Suggest a page with a similar name, or else all pages."""
-    similar_topics = difflib.get_close_matches(query, [*topics, *FORMER_TOPICS], n=1)
+    similar_topics = difflib.get_close_matches(query, topics, n=1)
     if similar_topics:
         return f"Did you mean {similar_topics[0]!r}?"
     return f"Pages: {', '.join(topics)}."

@@ -90,7 +90,7 @@ COMMANDS = (
     ),
     AppCommand(
         "csr", "approve_csrs", "Review and approve the nodes' certificate requests",
-        aliases=("requests", "csrs", "c"), changes_cluster=True,
+        aliases=("csrs",), changes_cluster=True,
     ),
     AppCommand(
         "defrag", "defragment", "Defragment the members; shows the plan first", aliases=("defragment",),
@@ -104,12 +104,11 @@ COMMANDS = (
         "prune", "prune", "Delete backups past their retention; lists them first", changes_cluster=True,
     ),
     AppCommand(
-        "undo", "undo_restore", "Undo a restore; shows the plan first", aliases=("putback",),
-        changes_cluster=True,
+        "undo", "undo_restore", "Undo a restore; shows the plan first", changes_cluster=True,
     ),
     AppCommand("run", "view_run", "Show the running procedure, or its result", "V"),
     AppCommand("resume", "resume", "Resume, take over or abandon a run", changes_cluster=True),
-    AppCommand("guard", "quorum_guard", "Turn the quorum guard back on if it is off", aliases=("debts", "g")),
+    AppCommand("guard", "quorum_guard", "Turn the quorum guard back on if it is off"),
     AppCommand("members", "go_to(1)", "Show the members of the cluster", "1", aliases=("m",)),
     AppCommand("latency", "go_to(2)", "Show read and disk latencies", "2", aliases=("l",)),
     AppCommand("backups", "go_to(3)", "Show the backups in all locations", "3", aliases=("snapshots",)),
@@ -145,7 +144,7 @@ COMMANDS = (
         example_argument="backup",
     ),
     AppCommand(
-        "manual", "manual", "Read or search the manual", aliases=("docs", "doc", "do"),
+        "manual", "manual", "Read or search the manual", aliases=("docs",),
         example_argument="undo",
     ),
     AppCommand("quit", "quit", "Quit; asks first if a procedure is running", "q", "Quit",

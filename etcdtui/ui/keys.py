@@ -201,16 +201,13 @@ PROCEDURE = [
     Binding("w", "choose('keep waiting')", "Wait", show=True, tooltip="Keep waiting for the step"),
     Binding("x", "choose('skip')", "Skip…", show=True, tooltip="Skip the step; asks for a reason"),
     Binding("x", "choose('no')", "Skip", show=True, tooltip="Skip an optional step"),
-    Binding("n", "choose('no')", show=False),  # the key of earlier releases
     Binding(
         "b", "choose('break the lock')", "Break…", show=True, tooltip="Break another run's lock; asks why"
     ),
     Binding("c", "stop_run", "Stop…", show=True, tooltip="Stop the run; shows the consequences first"),
-    Binding("s", "choose('stop here')", show=False),  # the key of earlier releases
     Binding("a", "abandon", "Abandon…", show=True, tooltip="Abandon an interrupted run; asks why"),
-    Binding("B,p", "undo", "Undo…", show=True, tooltip="Undo an interrupted restore; asks first"),
+    Binding("B", "undo", "Undo…", show=True, tooltip="Undo an interrupted restore; asks first"),
     Binding("v", "verify_fully", "Full check", show=True, tooltip="Download the data to verify all of it"),
-    Binding("l", "decide_later", show=False),  # the key of earlier releases
     Binding("d", "details", "Details", show=True, tooltip="Show a step's reason, command and output"),
     Binding("y", "copy", "Copy", show=True, tooltip="Copy the command"),
     Binding("escape,q", "leave", "Back", show=True, key_display="esc", tooltip="Go back; the run continues"),

@@ -9,7 +9,7 @@ import yaml
 
 from etcdtui.manual.pages import find_page
 
-PAGE = "cronjob"
+PAGE = "schedule"
 
 
 def load_manual_objects() -> list[dict[str, Any]]:

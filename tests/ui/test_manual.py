@@ -10,7 +10,7 @@ from rich.cells import cell_len
 from textual.binding import Binding
 from textual.content import Content
 
-from etcdtui.manual.pages import FORMER_TOPICS, find_page, list_pages
+from etcdtui.manual.pages import find_page, list_pages
 from etcdtui.ui import keys
 from etcdtui.ui.commands import COMMANDS
 from etcdtui.ui.documents.help import render_help
@@ -30,17 +30,6 @@ async def test_every_page_opens_by_its_name() -> None:
         for topic in TOPICS:
             driver.app.action_help(topic)
             await driver.wait_until(lambda: find_page(topic).title in driver.text)  # noqa: B023
-            driver.app.pop_screen()
-
-
-@pytest.mark.tier("ci")
-async def test_old_help_topic_opens_the_manual_at_the_matching_section() -> None:
-    async with drive_app() as driver:
-        for topic, (current_topic, section) in FORMER_TOPICS.items():
-            heading = section or find_page(current_topic).title
-            driver.app.action_help(topic)
-            await driver.settle()
-            assert heading in (line.strip(" ▁▂▃▄▅▆▇") for line in driver.text.splitlines()), topic
             driver.app.pop_screen()
 
 

@@ -198,13 +198,12 @@ async def test_ctrl_c_in_a_field_asks_and_quitting_prints_the_step(
     assert "was interrupted at step 2 of 3" in output and "To resume it" in output
 
 
-@pytest.mark.parametrize("key", "cs")
-async def test_question_shows_one_stop_key_and_the_former_one_still_works(key: str) -> None:
+async def test_question_shows_the_key_that_stops_the_run() -> None:
     async with drive_app() as driver:
         await driver.start_plan()
         await driver.emit(fakes.make_events_until_gate())
-        assert "c Stop" in driver.footer and "s Stop" not in driver.footer
-        await driver.press(key, "c")
+        assert "c Stop" in driver.footer
+        await driver.press("c", "c")
         assert driver.answers[-1].choice is UserChoice.STOP
 
 

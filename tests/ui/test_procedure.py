@@ -152,7 +152,7 @@ async def test_typed_phrase_is_cleared_when_the_checks_fail() -> None:
         assert get_typed_text(driver) == ""
 
 
-@pytest.mark.parametrize("key", [in_tier("quick", "enter"), "n"])
+@pytest.mark.parametrize("key", [in_tier("quick", "enter"), "x"])
 async def test_prompt_is_shown_during_the_checks_but_cannot_be_answered_yet(key: str) -> None:
     gate = replace(fakes.make_backup_plan().get_step("take").gate, optional=True, prompt="Take it now?")
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(gate=gate))) as driver:
@@ -223,7 +223,7 @@ async def run_to_failure(driver: AppDriver) -> None:
 async def test_step_is_shown_as_not_run_when_the_user_stops_at_its_confirmation() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
-        await driver.press("s", "c")
+        await driver.press("c", "c")
         assert driver.answers == [UserAnswer(UserChoice.STOP, "", "take")]
         await driver.emit([Finished(Ending.STOPPED, "Stopped before “Take the backup”.")])
         assert "not run" in driver.text and "●  2" not in driver.text and "● Take" not in driver.text
@@ -238,7 +238,7 @@ async def test_failed_step_can_be_retried_awaited_or_stopped_and_is_skipped_only
         assert driver.answers == [] and "A reason is required" in driver.text
         await driver.press("escape", "x", *"seen by eye", "enter")
         assert driver.answers == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
-        for keys, choice in (("w", UserChoice.WAIT), ("r", UserChoice.RETRY), ("sc", UserChoice.STOP)):
+        for keys, choice in (("w", UserChoice.WAIT), ("r", UserChoice.RETRY), ("cc", UserChoice.STOP)):
             driver.answers.clear()
             await driver.emit(fakes.make_failure_events())
             driver.time[0] += 2
@@ -251,7 +251,7 @@ async def test_failed_step_can_be_retried_awaited_or_stopped_and_is_skipped_only
 async def test_phrase_typed_at_a_failed_step_does_not_stop_the_run() -> None:
     async with drive_app() as driver:
         await run_to_failure(driver)
-        await driver.press(*"masternodes")
+        await driver.press(*"static")
         assert driver.screen_name == "QuestionScreen" and "Stop the backup?" in driver.text
         await driver.press("enter")
         assert driver.screen_name == "ProcedureScreen" and driver.answers == []
@@ -260,21 +260,20 @@ async def test_phrase_typed_at_a_failed_step_does_not_stop_the_run() -> None:
 async def test_stop_that_is_confirmed_after_the_run_has_moved_on_is_not_sent() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
-        await driver.press("s")
+        await driver.press("c")
         await driver.emit([fakes.make_success_events()[0], *fakes.make_failure_events()])
         await driver.press("c")
         assert driver.answers == [] and "The run was not stopped" in driver.text
 
 
-@pytest.mark.parametrize("key", ["x", "n"])
-async def test_optional_step_is_skipped_with_the_same_key_as_a_failed_one_or_with_n(key: str) -> None:
+async def test_optional_step_is_skipped_with_the_same_key_as_a_failed_one() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
         choices = (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
         await driver.emit([StepChanged("take", StepState.WAITING, "", choices)])
         driver.time[0] += 2
         assert "x Skip" in driver.footer
-        await driver.press(key)
+        await driver.press("x")
         assert driver.answers == [UserAnswer(UserChoice.NO, "", "take")]
 
 
@@ -327,7 +326,7 @@ async def test_running_step_can_only_be_cancelled_after_a_question_that_explains
     async with drive_app() as driver:
         await run_to_gate(driver)
         await driver.emit(fakes.make_running_events())
-        await driver.press("r", "w", "x", "s", "enter")
+        await driver.press("r", "w", "x", "enter")
         assert driver.answers == [], "these choices are not offered"
         await driver.press("c")
         assert driver.screen_name == "QuestionScreen"
@@ -383,7 +382,7 @@ async def test_quitting_during_a_procedure_asks_for_confirmation() -> None:
         assert driver.screen_name == "QuestionScreen"
         await driver.press("enter")
         assert driver.app.is_running
-        await driver.press("ctrl+q", "l")
+        await driver.press("ctrl+q", "Q")
         await driver.wait_until(lambda: not driver.app.is_running or driver.app._exit)
 
 
@@ -401,7 +400,7 @@ async def test_screen_of_a_failed_procedure_stays_open() -> None:
         await run_to_gate(driver)
         await driver.emit([Finished(Ending.FAILED, "The script ended with exit code 1 [/red].")])
         assert "exit code 1 [/red]" in driver.text
-        await driver.press("c", "s", "enter")
+        await driver.press("c", "enter")
         assert driver.screen_name == "ProcedureScreen"
 
 

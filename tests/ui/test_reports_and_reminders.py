@@ -235,7 +235,7 @@ async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> N
         await driver.show_view(fakes.make_healthy_view())
         assert driver.screen_name == "DashboardScreen", "asked once, not again and again"
         assert driver.procedures.requests == []
-        await driver.run_command("debts")
+        await driver.run_command("guard")
         await driver.wait_for_screen("QuestionScreen")
         await driver.press("escape")
         await driver.run_command("guard")
@@ -243,7 +243,7 @@ async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> N
         assert driver.screen_name == "ProcedureScreen" and driver.procedures.started == []
         await driver.press("escape")
         driver.procedures.guard_reminders = []
-        await driver.run_command("debts")
+        await driver.run_command("guard")
         await driver.wait_for_text("The quorum guard is on")
 
 
@@ -283,7 +283,7 @@ async def test_quorum_guard_turned_off_by_someone_else_can_be_turned_on_by_comma
     async with drive_app(cluster=fakes.FakeCluster(off)) as driver:
         await driver.show_view(off)
         assert driver.screen_name == "DashboardScreen", "no automatic prompt: somebody else may be at work"
-        await driver.run_command("debts")
+        await driver.run_command("guard")
         await driver.wait_until(lambda: "no run on this machine has left" in driver.words)
         await driver.press("p")
         await driver.wait_for_screen("ProcedureScreen")
@@ -298,7 +298,7 @@ async def test_no_reminder_is_shown_when_the_quorum_guard_was_turned_on_by_hand(
     conditions = (OperatorCondition("EtcdMembersAvailable", "True"),)
     view = with_facts(view, conditions=conditions)
     async with drive_app(view, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
-        await driver.run_command("debts")
+        await driver.run_command("guard")
         await driver.wait_for_text("The quorum guard is on")
         assert driver.screen_name == "DashboardScreen"
 
@@ -311,7 +311,7 @@ async def test_quorum_guard_reminder_comes_after_the_prompt_about_an_interrupted
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_for_screen("ProcedureScreen")
         assert "was interrupted" in driver.text
-        await driver.press("l")
+        await driver.press("escape")
         await driver.show_view(fakes.make_healthy_view())
         await driver.wait_for_screen("QuestionScreen")
         assert "guard" in driver.text
@@ -364,10 +364,10 @@ async def test_resume_command_reopens_the_prompt_about_an_interrupted_procedure(
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_for_screen("ProcedureScreen")
-        await driver.press("l", "colon", *"resume", "enter")
+        await driver.press("escape", "colon", *"resume", "enter")
         await driver.wait_for_screen("ProcedureScreen")
         assert "was interrupted" in driver.text
-        await driver.press("l")
+        await driver.press("escape")
         driver.procedures.interrupted_runs = []
         await driver.run_command("resume")
         await driver.wait_for_text("No interrupted procedure.")

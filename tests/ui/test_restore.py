@@ -533,11 +533,11 @@ def make_restore_record(directory: Path, ending: str) -> RunRecord:
 
 async def test_undo_command_plans_the_undo_of_the_last_restore_if_there_is_one(tmp_path: Path) -> None:
     async with drive_app() as driver:
-        await driver.run_command("putback")
+        await driver.run_command("undo")
         assert "There is nothing to undo" in driver.words
         driver.procedures.restore_to_undo = make_restore_record(tmp_path, "done")
         await driver.press("escape")
-        await driver.run_command("putback")
+        await driver.run_command("undo")
         assert driver.screen_name == "ProcedureScreen" and driver.procedures.started == []
         assert driver.procedures.requests[-1] == UndoRequest("restore-1")
 
@@ -548,12 +548,12 @@ async def test_undoing_an_unfinished_restore_asks_to_abandon_it_first(tmp_path: 
         restore_to_undo=make_restore_record(tmp_path, ending="stopped"), changes=changes
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.run_command("putback")
+        await driver.run_command("undo")
         await driver.wait_for_screen("QuestionScreen")
         assert "you must abandon it" in driver.text and "The data was moved." in driver.text
-        await driver.press("l")
+        await driver.press("escape")
         assert procedures.requests == ["find restore to undo"]
-        await driver.run_command("putback")
+        await driver.run_command("undo")
         await driver.wait_for_screen("QuestionScreen")
         driver.time[0] += 2
         await driver.press("p")
@@ -585,7 +585,7 @@ async def test_interrupted_restore_can_be_undone_from_its_prompt(tmp_path: Path)
         await driver.wait_for_screen("ProcedureScreen")
         assert "Undo…" in driver.text
         driver.time[0] += 2
-        await driver.press("p")
+        await driver.press("B")
         await driver.wait_for_text("is not finished.")
         assert procedures.requests == ["find restore to undo restore-1"]
 

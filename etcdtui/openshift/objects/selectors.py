@@ -153,13 +153,9 @@ class SelectorResolver:
         )
         if has_exact_group or self._selects_any(built_in):
             return built_in
-        prefixes = self._list_prefixes()
-        known = [*prefixes, *self._read_custom_kinds()]
+        known = [*self._list_prefixes(), *self._read_custom_kinds()]
         spellings = {self._kind, *(kind.names[0] for kind in namesakes)}
         named = [kind for kind in known if spellings.intersection(kind.names)]
-        if not self._selects_any(_filter_by_group(named, self._group)):
-            # Earlier releases took any prefix without its last "s".
-            named += [kind for kind in prefixes if kind.names[0] == f"{self._kind}s"]
         found = [*built_in, *_filter_by_group(named, self._group)] or [
             kind for kind in (*namesakes, *named) if _could_have_group(kind.stored, self._group)
         ]

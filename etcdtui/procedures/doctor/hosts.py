@@ -283,7 +283,7 @@ def check_hosts_without_ssh(
             DoctorCode.NOT_CONFIGURED,
             "Not set up. SSH is needed to restore, or if the API is down.",
             "Set it up as described in:",
-            commands=(("etcdtui", "help", "reach"),),
+            commands=(("etcdtui", "help", "access"),),
             details=ssh_results[0].details if ssh_results else (),
         ),
         DoctorResult(

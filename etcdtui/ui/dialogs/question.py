@@ -28,7 +28,6 @@ class AnswerOption:
     key: str
     label: str
     dangerous: bool = False
-    former_key: str = ""  # that of earlier releases, which works but is not shown
 
 
 class QuestionScreen(DebouncedDialog[str | None]):
@@ -85,7 +84,7 @@ class QuestionScreen(DebouncedDialog[str | None]):
 
     def on_key(self, event: events.Key) -> None:
         for option in self.options:
-            if event.character in (option.key, option.former_key):
+            if event.character == option.key:
                 event.stop()
                 self.dismiss(option.name)
 

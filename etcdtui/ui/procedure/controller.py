@@ -299,9 +299,9 @@ class ProcedureController:
                 f"{self.run.procedure.title} is still running.",
                 ("Commands on the hosts keep running. You can resume the next time you start etcdtui.",),
                 (
-                    AnswerOption("stay", "esc", "Stay", former_key="s"),
+                    AnswerOption("stay", "esc", "Stay"),
                     # Not q, which people repeat to go back.
-                    AnswerOption("leave", "Q", "Quit anyway", dangerous=True, former_key="l"),
+                    AnswerOption("leave", "Q", "Quit anyway", dangerous=True),
                 ),
                 title=QUIT_TITLE,
             ),
@@ -396,7 +396,7 @@ class ProcedureController:
         question = QuestionScreen(
             error.message,
             (Advice(error.hint, "Press X to try again."),),
-            (AnswerOption("close", "esc", "Close", former_key="c"), AnswerOption("again", "X", "Try again")),
+            (AnswerOption("close", "esc", "Close"), AnswerOption("again", "X", "Try again")),
             title="Not possible yet",
         )
         self.app.push_screen(question, lambda choice: plan_again() if choice == "again" else None)

@@ -101,7 +101,7 @@ class QuorumGuardPrompts:
             messages.insert(0, "All members are voting now.")
         elif warning := describe_missing_members(reminder, view):
             messages = [f"Members are still missing. {warning}"]
-        options = [AnswerOption("later", "esc", "Later", former_key="l")]
+        options = [AnswerOption("later", "esc", "Later")]
         if self.app.cluster.read_only:
             messages = [
                 f"{self.app.cluster.view().name} is open read-only, "

@@ -133,11 +133,11 @@ class InterruptedRuns:
         from etcdtui.ui.procedure.banner import describe_interrupted_state
 
         run, read_only = offer.run, self.app.cluster.read_only
-        options = [AnswerOption("leave", "esc", "Decide later", former_key="l")]
+        options = [AnswerOption("leave", "esc", "Decide later")]
         if not (read_only and run.holds_lock):  # releasing its lock would change the hosts
             options.append(AnswerOption("abandon", "a", "Abandon…"))
         if run.can_undo and not read_only:
-            options.append(AnswerOption("undo", "B", "Undo…", former_key="p"))
+            options.append(AnswerOption("undo", "B", "Undo…"))
 
         def handle_choice(choice: str | None) -> None:
             if choice == "abandon":

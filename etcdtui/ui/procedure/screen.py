@@ -346,7 +346,7 @@ class ProcedureScreen(BasePage):
             choice = UserChoice(str(parameters[0]))
             is_optional = run.upcoming_gate.optional or run.optional_step is not None
             return choice in run.list_choices() or (choice is UserChoice.NO and is_optional)
-        if action in ("resume", "abandon", "undo", "decide_later"):
+        if action in ("resume", "abandon", "undo"):
             interruption = None if run.has_started else run.interruption
             return interruption is not None and (action != "undo" or interruption.can_undo)
         if action == "do_in_lab":
@@ -405,8 +405,6 @@ class ProcedureScreen(BasePage):
         elif choice in CHOICES_WITH_REASON and self._reason_for is None:
             self._reason_for = choice
             self.show_run()
-        elif choice is UserChoice.STOP:
-            self._ask_to_stop_here()
         else:
             self._send_answer(choice)
 
@@ -449,7 +447,7 @@ class ProcedureScreen(BasePage):
                 f"Stop the {noun}?",
                 (consequence,),
                 (
-                    AnswerOption("on", "esc", "Keep running", former_key="k"),
+                    AnswerOption("on", "esc", "Keep running"),
                     AnswerOption("cancel", "c", f"Stop the {noun}", dangerous=True),
                 ),
                 title="Stop",
@@ -480,9 +478,6 @@ class ProcedureScreen(BasePage):
         if start_action := self._find_lab_action():
             start_action()
             self.show_run()
-
-    def action_decide_later(self) -> None:
-        self.action_leave()
 
     def action_copy(self) -> None:
         text = get_commands_to_copy(self.run, self._get_selected_phase().steps)

@@ -100,7 +100,7 @@ class RestoreActions(ContextActions):
                 "The cluster stays locked for others. Use :undo to see the plan again.",
             ),
             (
-                AnswerOption("leave", "esc", "Leave it", former_key="l"),
+                AnswerOption("leave", "esc", "Leave it"),
                 AnswerOption("put-back", "p", "Abandon it and plan the undo", dangerous=True),
             ),
             details=tuple(changes),

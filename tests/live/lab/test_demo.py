@@ -24,7 +24,7 @@ pytestmark = pytest.mark.live
 @pytest.mark.tier("ci")
 def test_drill_runs_in_a_terminal_from_briefing_to_debrief_and_cleans_up(tmp_path: Path) -> None:
     home = {**make_environment(tmp_path), "TMPDIR": str(tmp_path)}
-    args = [sys.executable, "-m", "etcdtui", "demo", "--era", "4.12", "--drill", "refused-tokens"]
+    args = [sys.executable, "-m", "etcdtui", "demo", "--release", "4.12", "--drill", "refused-tokens"]
     with acquire_lab_slot(), TerminalProgram(args, home, columns=80, lines=24) as program:
         assert program.wait_for_text("Press Enter", timeout=PROCEDURE_TIMEOUT), program.get_output_tail()
         program.send("\n")

@@ -22,9 +22,8 @@ _shtab_etcdtui; echo "${COMPREPLY[@]}"
         ("ba", "backup backups"),
         ("backup --sec", "--second-node"),
         ("status --log", "--log-file"),
-        ("help reten", "retention"),
+        ("help sche", "schedule"),
         ("lab up --rel", "--release"),
-        ("demo --er", ""),
     ],
 )
 def test_bash_completes_commands_options_and_help_topics(typed, offered, capsys):

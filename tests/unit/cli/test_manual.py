@@ -22,7 +22,7 @@ from etcdtui.drill.catalogue import DRILLS
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.lab.__main__ import build_lab_parser
-from etcdtui.manual.pages import FORMER_TOPICS, PAGES_DIRECTORY, TOPIC_GROUPS, find_page, is_topic, list_pages
+from etcdtui.manual.pages import PAGES_DIRECTORY, TOPIC_GROUPS, find_page, list_pages
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.manifest import manifest_to_json
 from etcdtui.model.cluster.alerts import Alert
@@ -58,14 +58,6 @@ DOCUMENT_FILES = [
 ]
 LINK_PATTERN = re.compile(r"\[[^\]]+\]\(([^)\s]+)\)")
 MAX_PAGE_COLUMNS = 80  # pages are printed to a pipe without wrapping
-
-# Every topic that an earlier version had. Never remove one from this list.
-EARLIER_TOPICS = """
-    alerts api-down architecture backup bare-metal certificates cluster-faults codes commands configuration
-    cronjob dashboard diagnosis doctor drills figures files gather health install json keys logs maintenance
-    manifest must-gather objects openshift operator performance quorum-lost reach recover releases replace
-    restore resume retention safety schedule slowness space start stores terms testing trial upgrading verify
-""".split()  # noqa: SIM905
 
 
 def name_document(file: Path) -> str:
@@ -158,32 +150,11 @@ def test_help_lists_the_pages_in_groups(capsys):
     assert groups[0].startswith("Getting started\n  start ")
 
 
-@pytest.mark.parametrize("topic", EARLIER_TOPICS)
-def test_help_topic_of_an_earlier_version_still_opens(topic, capsys):
-    assert is_topic(topic)  # Otherwise, `help` would search for the word, and print some other section.
-    assert main.main(["help", topic]) == 0
-    assert len(capsys.readouterr().out.splitlines()) > 8
-
-
-@pytest.mark.parametrize("topic", [topic for topic, (_, heading) in FORMER_TOPICS.items() if not heading])
-def test_old_help_topic_prints_the_page_that_replaced_it(topic, capsys):
-    assert main.main(["help", topic]) == 0
-    assert capsys.readouterr().out == find_page(FORMER_TOPICS[topic][0]).text
-
-
-@pytest.mark.parametrize("topic", [topic for topic, (_, heading) in FORMER_TOPICS.items() if heading])
-def test_old_help_topic_prints_only_the_section_that_replaced_it(topic, capsys):
-    current_topic, heading = FORMER_TOPICS[topic]
-    assert main.main(["help", topic]) == 0
-    assert capsys.readouterr().out == (
-        f"## {heading}\n{extract_section(find_page(current_topic).text, heading)}\n"
-        f"To read the whole page, run: etcdtui help {current_topic}\n"
-    )
-
-
 @pytest.mark.tier("ci")
 def test_every_help_topic_that_the_program_suggests_exists():
-    hint_pattern = re.compile(r"(?:etcdtui |:)help ([a-z-]+)|format_help_command\(['\"]([\w-]+)")
+    hint_pattern = re.compile(
+        r"""(?:etcdtui help |:help |"etcdtui", "help", ")([a-z-]+)|format_help_command\(['"]([\w-]+)"""
+    )
     topics = {key.page for key in WriteKey}
     for path in (*PACKAGE_DIRECTORY.rglob("*.py"), *DOCUMENT_FILES):
         topics |= {match[1] or match[2] for match in hint_pattern.finditer(path.read_text(encoding="utf-8"))}
@@ -196,7 +167,6 @@ def test_every_help_topic_that_the_program_suggests_exists():
     ("topic", "expected_hint"),
     [
         ("stors", "Did you mean 'stores'?"),
-        ("retenton", "Did you mean 'retention'?"),
         ("\x1b[2J", "Pages: "),
     ],
 )

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.drill import drill_text, fact_collection
-from etcdtui.drill.catalogue import DRILLS, M1, M2, M3, RENAMED_DRILLS, find_drill
+from etcdtui.drill.catalogue import DRILLS, M1, M2, M3, find_drill
 from etcdtui.drill.debrief import Debrief, evaluate_drill
 from etcdtui.drill.definitions import MANUAL_ACTIONS, Mistake
 from etcdtui.drill.facts import (
@@ -104,14 +104,6 @@ def test_misspelled_drill_name_suggests_the_closest_match():
     with pytest.raises(ConfigError, match="There is no drill 'member-dwon'") as caught:
         find_drill("member-dwon")
     assert "'member-down'" in caught.value.hint and "--drill list" in caught.value.hint
-
-
-def test_error_for_an_old_drill_name_gives_the_current_name():
-    assert RENAMED_DRILLS.keys().isdisjoint(drill.name for drill in DRILLS)
-    assert set(RENAMED_DRILLS.values()) <= {drill.name for drill in DRILLS}
-    with pytest.raises(ConfigError, match="'disk-full' is now called 'silent-logs'") as caught:
-        find_drill("disk-full")
-    assert caught.value.hint == "Start it with: etcdtui demo --drill silent-logs"
 
 
 def test_drill_name_without_a_close_match_gets_no_suggestion():

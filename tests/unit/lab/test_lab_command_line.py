@@ -45,7 +45,7 @@ def test_action_without_a_running_lab_exits_with_a_usage_error(tmp_path, capsys)
         (["do", "DIR", "stop", "masternode1"], 1, "is not responding"),
         (["up", "DIR", "--nodes", "many"], 64, "invalid int value"),
         (["up", "DIR", "--nodes", "0"], 64, "1 to 9 nodes"),
-        (["up", "DIR", "--era", "4.4"], 64, "invalid choice: '4.4'"),
+        (["up", "DIR", "--release", "4.4"], 64, "invalid choice: '4.4'"),
         (["sideways"], 64, "invalid choice"),
         ([], 64, "required"),
         (["--help"], 0, "64 bad arguments"),
