@@ -15,7 +15,7 @@ from etcdtui.openshift.csrs import V1_PATH, V1BETA1_PATH
 OPERATOR_SCRIPT_MARKER = "Created by cluster-etcd-operator"
 
 RESTORE_SCRIPT_NAME = "cluster-restore.sh"
-DISABLE_SCRIPT_NAME, QUORUM_RESTORE_SCRIPT_NAME = "disable-etcd.sh", "quorum-restore.sh"
+QUORUM_RESTORE_SCRIPT_NAME = "quorum-restore.sh"
 
 OLDEST_SUPPORTED = (4, 5)  # earlier releases are not supported
 QUORUM_GUARD_SINCE = (4, 8)  # a backport; the early updates of 4.8 to 4.11 lack it

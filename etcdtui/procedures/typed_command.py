@@ -71,11 +71,6 @@ def _format_manifest_copies(sudo: str, args: Sequence[str]) -> str:
     return "; ".join(f"{sudo}cp -n LAST_MOVED_MANIFEST {target}/{name}" for name in names)
 
 
-def _format_forced_backup(sudo: str, args: Sequence[str]) -> str:
-    """The option is passed from 4.6, where the script knows it."""
-    return sudo + shlex.join((args[0], "--force", args[1]))
-
-
 def _format_raft_index(sudo: str, args: Sequence[str]) -> str:
     path, index = args
     content = shlex.quote(f'{{"maxRaftIndex":{index}}}')
@@ -115,12 +110,11 @@ def _load_formatters() -> dict[str, ScriptFormatter]:
             + "".join(f"; if that fails, renames it to {name}" for name in args[4:])
         ),
         "restore/save_current_state": lambda sudo, args: (
-            f"{_format_forced_backup(sudo, args)}  # or etcdctl snapshot save"
+            sudo + shlex.join((args[0], "--force", args[1])) + "  # or etcdctl snapshot save"
         ),
         "restore/set_pod_label": _format_pod_label,
         "restore/set_raft_index": _format_raft_index,
         "restore/start_pods": _format_manifest_copies,
-        "restore/take_backup": _format_forced_backup,
         "restore/usual_pod": _format_usual_pod,
     }
     return {MOVE_SCRIPT: _format_moves} | {load_script(name): entry for name, entry in by_file.items()}

@@ -387,7 +387,6 @@ def list_directory(shell, directory):
     return shell.print(*shell.files.list_directory(directory))
 
 
-@imitates("restore/take_backup")
 def take_forced_backup(shell, script, directory):
     force = ("--force",) if "checked" in shell.cluster.release.features else ()
     return shell.run((script, *force, directory))

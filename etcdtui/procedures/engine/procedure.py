@@ -151,10 +151,7 @@ class StepContext(ClusterAccess, Protocol):
         """Return what this run has recorded of a step, so that a condition can allow for its changes."""
 
     def get_accepted(self, name: str) -> Any:
-        """Return the value of ``Gate.accepts`` that the user last confirmed in this run, or None.
-
-        Runs of earlier versions recorded none.
-        """
+        """Return the value of ``Gate.accepts`` that the user last confirmed in this run, or None."""
 
     def get_watched(self) -> Mapping[str, Mapping[str, Any]]:
         """Return the facts that the procedure's ``Watch`` has last recorded of each subject."""

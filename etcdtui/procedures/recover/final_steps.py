@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from etcdtui.errors import Cancelled
 from etcdtui.guidance.check_result import CheckResult
@@ -44,7 +44,6 @@ from etcdtui.text import format_large_count, sanitize
 CONTROLLER_IDLE_TIMEOUT = 60.0  # seconds without progress, after which the wait ends
 CONTROLLER_POLL_INTERVAL = 2.0  # seconds
 DEVIATIONS_FACT = "deviations"  # of a "create" step: reason and detail of the items that were not created
-REASSIGNED_FACT = "renewed"  # of a "create" step of earlier versions: the Services with new addresses
 
 _CHECK_STEP, _OWNERS_STEP = "check", "owners"
 
@@ -76,23 +75,14 @@ def make_final_steps(decision: RecoverDecision, bodies: Mapping[str, ObjectBody]
     )
 
 
-def _list_stage_facts(context: StepContext, name: str) -> list[Any]:
-    return [fact for stage in RecoveryStage if (fact := context.get_fact(f"create {stage}", name))]
-
-
 def _list_updated_items(context: StepContext, decision: RecoverDecision) -> list[RecoveryItem]:
     """Return the planned items, updated with what happened when they were created."""
     deviations = {
         key: ObjectVerdict(DispositionReason(reason), detail)
-        for stage_deviations in _list_stage_facts(context, DEVIATIONS_FACT)
-        for key, (reason, detail) in stage_deviations.items()
+        for stage in RecoveryStage
+        for key, (reason, detail) in (context.get_fact(f"create {stage}", DEVIATIONS_FACT) or {}).items()
     }
     return apply_deviations(decision.items, deviations)
-
-
-def _is_awaited(item: RecoveryItem) -> bool:
-    # The plans of earlier versions say only that the object has an owner.
-    return bool(item.awaited_after) or (item.reason is DispositionReason.OWNED and not item.top_owner)
 
 
 @deferred_work
@@ -143,7 +133,7 @@ def _compare_with_cluster(
     items: Sequence[RecoveryItem], bodies: Mapping[str, ObjectBody], live_objects: CachedLiveObjects
 ) -> _Comparison:
     present_keys = find_present_keys(items, bodies, live_objects)
-    pending_keys = {item.key for item in items if _is_awaited(item)} - present_keys
+    pending_keys = {item.key for item in items if item.awaited_after} - present_keys
     unbound, changed = {}, {}
     for item in items:
         live = live_objects.find(make_object_ref(bodies[item.key])) if item.key in present_keys else None
@@ -209,9 +199,6 @@ def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckRe
     next_steps = result_text.list_next_steps(decision, outcomes)
     if changed := context.get_fact(_CHECK_STEP, "changed"):
         next_steps += result_text.describe_changed_values(decision, changed)
-    elif reassigned := [name for names in _list_stage_facts(context, REASSIGNED_FACT) for name in names]:
-        names_text = text.format_first_names(reassigned)
-        next_steps.append(f"These have new addresses, as the old ones were not available: {names_text}.")
     if orphans := context.get_fact(_OWNERS_STEP, "orphans"):
         next_steps.append(
             f"{text.format_first_names(orphans)}: created without these owners, which are missing. "

@@ -29,7 +29,7 @@ def find_present_keys(
     A replacement has the same kind and the same top owner, and stands for one item only.
     """
     refs = {item.key: make_object_ref(bodies[item.key]) for item in items if item.key in bodies}
-    stored_bodies = {ref.identity: bodies[key] for key, ref in refs.items()}
+    stored_identities = {ref.identity for ref in refs.values()}
     spare_counts: dict[tuple[str, str], Counter[str]] = {}  # for each kind and namespace, by top owner
     present_keys = set()
     for item in items:
@@ -40,15 +40,11 @@ def find_present_keys(
         if live is not None and not is_being_deleted(live):
             present_keys.add(item.key)
         elif item.disposition is Disposition.LEFT_TO_CONTROLLER and _has_generated_name(bodies[item.key]):
-            # The plans of earlier versions do not name the owner.
-            top_owner = item.top_owner or name_top_owner(
-                bodies[item.key], lambda owner: stored_bodies.get(owner.identity)
-            )
             collection = (ref.group_kind, ref.namespace)
             if collection not in spare_counts:
-                spare_counts[collection] = _count_new_objects(ref, stored_bodies.keys(), live_objects)
-            if top_owner and spare_counts[collection][top_owner] > 0:
-                spare_counts[collection][top_owner] -= 1
+                spare_counts[collection] = _count_new_objects(ref, stored_identities, live_objects)
+            if item.top_owner and spare_counts[collection][item.top_owner] > 0:
+                spare_counts[collection][item.top_owner] -= 1
                 present_keys.add(item.key)
     return present_keys
 

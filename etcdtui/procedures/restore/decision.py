@@ -43,7 +43,7 @@ class ControlPlaneNode:
     """A control plane host. ``node`` is its name in etcd and Kubernetes.
 
     ``reached`` is False if it did not respond at planning time; it must then be powered off. ``disabled`` is
-    set in older runs, which stop etcd with disable-etcd.sh: the directory to which that moves the manifest.
+    set if the run stopped etcd with disable-etcd.sh: the directory to which that moves the manifest.
     """
 
     host: str
@@ -123,13 +123,12 @@ class FreshBackup:
     """Where to take a fresh backup before anything is stopped.
 
     If ``host`` is empty, no backup is possible, and ``why`` gives the reason. ``size`` is the size of the
-    host's database in bytes. With ``has_fallback``, etcdctl takes it where OpenShift's script cannot.
+    host's database in bytes.
     """
 
     host: str = ""
     size: int = 0
     why: str = ""
-    has_fallback: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,7 +174,7 @@ class RestoreTargets:
     journal and the backups.
 
     With ``etcd_only``, only etcd is stopped and restarted, as in OpenShift 4.18 and later. ``beside`` lists
-    the hosts whose old data is kept next to etcd's directory instead of inside it, as it is in older records.
+    the hosts whose old data is kept next to etcd's directory instead of inside it.
     """
 
     cluster: str
@@ -191,13 +190,11 @@ class RestoreTargets:
     earlier_revision: int = 0
     unread_hosts: tuple[str, ...] = ()  # the stated loss allows for newer data on them
     accept: tuple[AcceptableRisk, ...] = ()
-    api: bool = True  # whether an API was configured at planning; only earlier releases read it
     guard: bool = False  # the quorum guard has to be turned off
     etcd_only: bool = False
     beside: tuple[str, ...] = ()
     hosts_with_data: tuple[str, ...] = ()  # seen in etcd's directory at planning time
-    merges_questions: bool = False  # older runs keep a question for each change
-    stops_all_pods_first: bool = False  # older runs leave the recovery host's other pods to the script
+    stops_all_pods_first: bool = False  # otherwise, the script moves the recovery host's other manifests
     was_down: bool = False  # it was seen to have no quorum at planning time
 
     @property
@@ -227,7 +224,7 @@ class RestoreTargets:
     @property
     def extra_risks(self) -> tuple[AcceptableRisk, ...]:
         """The risks that have a phrase of their own."""
-        return tuple(risk for risk in self.accept if risk.key != self.main_risk or not self.merges_questions)
+        return tuple(risk for risk in self.accept if risk.key != self.main_risk)
 
     @property
     def overrides(self) -> Mapping[str, str]:
@@ -273,7 +270,7 @@ class RestoreTargets:
     def turns_guard_off(self) -> bool:
         """Whether the restore turns off the quorum guard.
 
-        A single node has no guard. Older records of an etcd-only restore wrongly lack ``guard``.
+        A single node has no guard, and every OpenShift release that restores only etcd has one.
         """
         return self.cluster_size > 1 and (self.etcd_only or self.guard)
 
@@ -382,8 +379,8 @@ class RestoreDecision(RestoreTargets):
     """The parameters of a restore with cluster-restore.sh.
 
     With ``bump``, the script is asked to raise the revision. ``raising`` is the text that says whether it
-    will be raised; it is empty in older records. ``ovn`` is a releases.Ovn value that names the documented
-    procedure for OVN-Kubernetes, or empty.
+    will be raised. ``ovn`` is a releases.Ovn value that names the documented procedure for OVN-Kubernetes, or
+    empty.
     """
 
     backup: ChosenBackup
@@ -398,7 +395,7 @@ class RestoreDecision(RestoreTargets):
     old_data: OldData | None = None  # set in an undo, which makes its backup from these files
     from_survivor: bool = False  # the backup is made from the recovery host's own database
     moved_database: str = ""  # the path of that database, if it is not in etcd's directory
-    renames_unreadable_data: bool = False  # older runs fail if the current data cannot be copied
+    renames_unreadable_data: bool = False  # the current data is moved aside if it cannot be copied
     identity: RunningCluster = field(default_factory=RunningCluster)  # as the survey found it
     newest_member_ids: tuple[int, ...] = ()  # of the data that the loss is counted against
     transfers: Transfers = Transfers()

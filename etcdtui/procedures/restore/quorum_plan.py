@@ -245,12 +245,10 @@ def _decide_quorum_script(
         unread_hosts=list_hosts(survey.data.unread),
         hosts_with_data=survey.hosts_with_data,
         accept=route.risks,
-        api=view.api_configured,
         guard=len(view.hosts) > 1,
         etcd_only=True,
         revision=route.survivor.revision,
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
-        merges_questions=True,
         was_down=True,
     )
 

@@ -6,13 +6,11 @@ container, its crictl line, and what the user can do.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from etcdtui.advice_text import Advice, ShellCommand, fill_template
 from etcdtui.openshift import releases
 from etcdtui.openshift.containers import list_foreign_pods
 from etcdtui.procedures.engine.procedure import JobStatus, JobWatch, StepContext
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.script_output import ScriptProgress, advise_undo, parse_script_progress
 from etcdtui.procedures.restore.surveying.foreign_pods import describe_pods
 from etcdtui.procedures.restore.surveying.host_state import format_crictl_lines, read_restore_host_state
@@ -35,28 +33,21 @@ def get_usual_stop_seconds(container: str) -> float:
     return USUAL_STOP_SECONDS_BY_CONTAINER.get(container, DEFAULT_USUAL_STOP_SECONDS)
 
 
-def make_script_watcher(
-    decision: RestoreTargets,
-    node: ControlPlaneNode | None = None,
-    script: str = releases.RESTORE_SCRIPT_NAME,
-    undo_advice: str = "",
-) -> JobWatch:
-    """Return a function that reports the status of ``script`` on a host, by default the recovery host."""
-    watched = _WatchedScript(
-        decision, node or decision.recovery, script, undo_advice or advise_undo(decision)
-    )
+def make_script_watcher(decision: RestoreTargets, script: str = releases.RESTORE_SCRIPT_NAME) -> JobWatch:
+    """Return a function that reports the status of ``script`` on the recovery host."""
+    undo_advice = advise_undo(decision)
 
     def poll_status(context: StepContext, output: str, silent_seconds: float) -> JobStatus:
         progress = parse_script_progress(output)
         if progress.waiting_for:
-            return _report_container_wait(watched, context, progress, silent_seconds)
+            return _report_container_wait(decision, script, context, progress, silent_seconds)
         if silent_seconds < MAX_SILENCE_SECONDS:
             return JobStatus(progress.message)
         alarm = (
-            f"{script} on {watched.node.host} has printed nothing for {format_duration(silent_seconds)}. "
-            f"{progress.message} "
+            f"{script} on {decision.recovery.host} has printed nothing for "
+            f"{format_duration(silent_seconds)}. {progress.message} "
             "Keep waiting, check the host's processes and disks, or cancel, which stops the script "
-            f"halfway. {watched.undo_advice}"
+            f"halfway. {undo_advice}"
         )
         return JobStatus(
             f"{progress.message} Nothing new for {format_duration(silent_seconds)}.", alarm, "silence"
@@ -65,19 +56,15 @@ def make_script_watcher(
     return poll_status
 
 
-@dataclass(frozen=True, slots=True)
-class _WatchedScript:
-    decision: RestoreTargets
-    node: ControlPlaneNode
-    script: str
-    undo_advice: str
-
-
 def _report_container_wait(
-    watched: _WatchedScript, context: StepContext, progress: ScriptProgress, silent_seconds: float
+    decision: RestoreTargets,
+    script: str,
+    context: StepContext,
+    progress: ScriptProgress,
+    silent_seconds: float,
 ) -> JobStatus:
     """Report how long the script has waited for a container. If that is unusually long, say why."""
-    container, host = progress.waiting_for, watched.node.host
+    container, host = progress.waiting_for, decision.recovery.host
     # The script prints a dot each second, unless crictl hangs.
     waited_seconds = max(float(progress.waited_seconds), silent_seconds)
     usual_seconds = get_usual_stop_seconds(container)
@@ -87,7 +74,7 @@ def _report_container_wait(
     )
     if waited_seconds <= usual_seconds:
         return JobStatus(status_text)
-    state = read_restore_host_state(watched.decision, watched.node, context)
+    state = read_restore_host_state(decision, decision.recovery, context)
     foreign_pods = list_foreign_pods(state.containers, (container,))
     if foreign_pods and container not in state.running_containers:
         cause = (
@@ -95,7 +82,7 @@ def _report_container_wait(
             f"{describe_pods(foreign_pods)}."
         )
         alarm = (
-            f"{watched.script} on {host} waits indefinitely for every container named {container}. {cause} "
+            f"{script} on {host} waits indefinitely for every container named {container}. {cause} "
             "Move that workload to another node. If the API is down, stop its container on the host "
             "yourself, and repeat that if the kubelet restarts it too quickly."
         )
@@ -115,7 +102,7 @@ def _report_container_wait(
         else ""
     )
     alarm = Advice(
-        f"{watched.script} on {host} has waited {format_duration(waited_seconds)} for the container "
+        f"{script} on {host} has waited {format_duration(waited_seconds)} for the container "
         f"{container} to stop (usually up to {format_duration(usual_seconds)}): "
         f"{container_status}.{manifest_advice}",
         fill_template(SLOW_STOP_ADVICE, host=host),

@@ -173,8 +173,8 @@ def _describe_files(copy: BackupCopy) -> tuple[ManifestFile, ManifestFile]:
 def add_snapshot_version(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:
     """Return ``chosen_backup`` with the release that is stored in its local snapshot.
 
-    The snapshot is read only if the manifest's release did not come from it: older versions of etcdtui
-    recorded the release of the cluster they were watching. Raises NotAllowed.
+    The snapshot is read only if the manifest's release did not come from it, and may thus be that of
+    the cluster that was open at the time. Raises NotAllowed.
     """
     if chosen_backup.source or backup.manifest is None or backup.manifest.has_identity_from_snapshot:
         return chosen_backup

@@ -16,7 +16,6 @@ from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import add_change_report
 from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.older_runs import adapt_older_steps
 from etcdtui.procedures.restore.outage import estimate_outage
 from etcdtui.procedures.restore.phases import (
     BRING_UP_PHASE,
@@ -40,6 +39,7 @@ from etcdtui.procedures.restore.steps.checks.final_checks import (
 from etcdtui.procedures.restore.steps.checks.larger_loss import ask_if_loss_grew
 from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.missing_machines import make_machines_steps
+from etcdtui.procedures.restore.steps.moved_files import declare_disable_script_moves
 from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
 from etcdtui.procedures.restore.steps.pod_start import make_pod_start_step
 from etcdtui.procedures.restore.steps.quorum_script import make_quorum_question, make_quorum_script_steps
@@ -125,7 +125,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *make_backup_and_report_steps(procedure_id, decision),
         ),
     )
-    return adapt_older_steps(decision, question, _add_steps_for_off_hosts(decision, phases))
+    return tuple(_add_steps_for_off_hosts(decision, phases))
 
 
 def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
@@ -143,7 +143,7 @@ def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         assign_phase(format_redeploy_phase(decision), *etcd_only.make_etcd_rollout_steps(decision)),
         assign_phase(VERIFY_PHASE, *make_final_check_steps(decision, ends_run=True)),
     )
-    return adapt_older_steps(decision, question, _add_steps_for_off_hosts(decision, phases))
+    return tuple(_add_steps_for_off_hosts(decision, phases))
 
 
 def _add_steps_for_off_hosts(decision: RestoreTargets, phases: Iterable[Iterable[Step]]) -> Iterator[Step]:
@@ -171,11 +171,11 @@ def _make_stop_phase(decision: RestoreTargets, question: LossQuestion) -> Iterat
         *(() if decision.etcd_only else read_caches),
         make_save_resources_step(decision),
         *make_recovery_kubelet_steps(decision),
-        *make_stop_pods_steps(decision),
+        *declare_disable_script_moves(decision, make_stop_pods_steps(decision)),
         *make_pod_label_steps(decision),
         *(read_caches if decision.etcd_only else ()),
         make_start_kubelets_step(decision),
-        make_stop_containers_step(decision, step_keys.SAFETY_COPY),
+        make_stop_containers_step(decision),
         *(make_move_data_step(decision, node) for node in decision.reachable_others),
     )
 

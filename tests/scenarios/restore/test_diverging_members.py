@@ -31,7 +31,7 @@ def remove_raft_snapshot(cluster):
 
 
 def let_members_diverge(cluster, etcdtui):
-    """Run a plan that did not look for the snapshot, as one of version 0.5.0. Return it and its end."""
+    """Lose the snapshot after the plan has looked for it. Return the plan and its end."""
     plan = etcdtui.plan_quorum_restore()
     user = User().at("restore", StepState.DONE, lambda: remove_raft_snapshot(cluster))
     return plan, etcdtui.run(plan, user)

@@ -1,7 +1,5 @@
 """A restore of a backup, from its plan to the settled cluster, and the cases in which it stops."""
 
-from dataclasses import replace
-
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
@@ -25,11 +23,9 @@ from tests.support.restore.simulated import (
     assert_backup_runs_alone,
     assert_nothing_repeated,
     back_up,
-    expect_restore,
     leave_after,
     list_host_changes,
     lose_quorum,
-    raise_revision,
     read_wanted_keys,
     regain_quorum,
     restore_after,
@@ -85,22 +81,6 @@ def test_restore_advises_to_restart_watchers_if_etcd_cannot_raise_the_revision(s
     assert "watchers" not in list_asked_steps(etcdtui.user) and cluster.state.compacted == 0
     assert "too old to raise the revision" in etcdtui.user.messages["raise"]
     assert read_wanted_keys(cluster.state) == BACKED_UP_KEYS
-
-
-@CI
-@pytest.mark.parametrize(("until", "state"), [("safe", StepState.DONE), ("restore", StepState.SKIPPED)])
-def test_run_of_an_earlier_version_raises_the_revision_on_resume_unless_the_script_has_run(
-    simulate, until, state
-):
-    cluster, etcdtui = simulate(back_up, release="4.19")
-    if state is StepState.DONE:
-        raise_revision(cluster.hosts.values(), 3_000_000_000)  # as earlier restores do
-    plan = etcdtui.plan_restore(host=NODE_1)
-    old_steps = tuple(step for step in plan.steps if step.key not in ("raise", "resources", "past"))
-    with expect_restore(cluster, BACKED_UP_KEYS):
-        etcdtui.run(replace(plan, steps=old_steps), leave_after(until))
-        assert etcdtui.resume(plan).ending is Ending.DONE
-    assert {("raise", state), ("past", StepState.DONE)} <= set(etcdtui.user.states)
 
 
 def test_manifests_that_the_script_forgets_are_copied_back(simulate):

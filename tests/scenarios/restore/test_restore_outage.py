@@ -7,7 +7,7 @@ import pytest
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.procedures.engine.procedure import Goal
+from etcdtui.procedures.engine.procedure import Goal, HostJob
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.connections import CONNECT_TIMEOUT
@@ -16,7 +16,6 @@ from tests.sim.hosts import STOP_SECONDS
 from tests.sim.user import User
 from tests.support.restore.etcd_only_release import rebuild_as_released
 from tests.support.restore.simulated import (
-    BACKED_UP_KEYS,
     LATER_KEYS,
     back_up,
     leave_after,
@@ -85,10 +84,13 @@ def order_as_released(plan):
     stopping = []
     for node in decision.stopped_nodes:
         for pod in decision.list_stopped_pods(node):
-            goal = Goal(partial(wait_for_pod, pod))
-            stopping.append(replace(steps.pop(f"stop {pod} {node.host}"), goal=goal))
+            step = replace(steps.pop(f"stop {pod} {node.host}"), goal=Goal(partial(wait_for_pod, pod)))
+            if node.disabled:
+                script = (*node.layout.sudo, "/usr/local/bin/disable-etcd.sh")
+                step = replace(step, action=HostJob(script, directory=node.layout.jobs))
+            stopping.append(step)
         stopping.append(steps.pop("resources" if node is decision.recovery else f"aside {node.host}"))
-    kept = [step for step in steps.values() if not step.added_on_resume]
+    kept = [step for step in steps.values() if step.key not in ("start kubelets", "stopped", "label")]
     index = kept.index(steps["begin"]) + 1
     return replace(plan, steps=(*kept[:index], *stopping, *kept[index:]))
 
@@ -101,13 +103,9 @@ def wait_for_pod(pod, context):
 @CI
 @pytest.mark.parametrize("release", ["4.16", "4.19"])
 @pytest.mark.parametrize("step", [f"aside {NODE_2}", pytest.param("safe", marks=pytest.mark.tier("all"))])
-@pytest.mark.parametrize("is_undone", [False, True])
-def test_restore_that_stopped_one_host_at_a_time_is_resumed_or_undone(simulate, release, step, is_undone):
+def test_restore_that_stopped_one_host_at_a_time_is_undone(simulate, release, step):
     cluster, etcdtui = simulate(back_up, release=release)
     plan = order_as_released(etcdtui.plan_restore(host=NODE_1))
     etcdtui.run(plan, leave_after(step))
-    if is_undone:
-        etcdtui.complete(plan_undo(etcdtui, plan))
-    else:
-        etcdtui.resume(plan, leave_after("api"))
-    assert read_wanted_keys(cluster.state) == (LATER_KEYS if is_undone else BACKED_UP_KEYS)
+    etcdtui.complete(plan_undo(etcdtui, plan))
+    assert read_wanted_keys(cluster.state) == LATER_KEYS

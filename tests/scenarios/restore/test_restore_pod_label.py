@@ -1,7 +1,5 @@
 """A restored operator uses revision numbers again, and must not take the restore pod for its new pod."""
 
-from dataclasses import replace
-
 import pytest
 
 from etcdtui.model.cluster.restore_pod import RestorePod
@@ -72,26 +70,6 @@ def test_survivor_with_data_older_than_its_pod_never_has_two_members_down(simula
             "restore", StepState.DONE, lambda name=name: setattr(cluster.hosts[name], "is_partitioned", False)
         )
     assert count_rounds_without_quorum(cluster, lambda: etcdtui.run(plan, user)) == 0
-
-
-@pytest.mark.parametrize(
-    ("until", "state", "label"),
-    [("raise", StepState.DONE, 0), pytest.param("restore", StepState.SKIPPED, 7, marks=CI)],
-)
-def test_run_of_an_earlier_version_resets_the_label_on_resume_unless_the_script_has_run(
-    simulate, until, state, label
-):
-    cluster, etcdtui = simulate(lose_quorum, release="4.19")
-    plan = etcdtui.plan_quorum_restore(host=NODE_1)
-    old_steps = tuple(
-        replace(step, prechecks=()) if step.key == "restore" else step
-        for step in plan.steps
-        if step.key != "label"
-    )
-    etcdtui.run(replace(plan, steps=old_steps), leave_after(until))
-    etcdtui.resume(plan, leave_after("usual etcd"))
-    manifest = cluster.hosts[NODE_1].pods["etcd"].manifest
-    assert ("label", state) in etcdtui.user.states and (manifest.restore, manifest.label) == (None, label)
 
 
 @CI

@@ -142,7 +142,7 @@ def test_undo_checks_a_copy_of_the_database_that_an_old_member_has_open(simulate
     cluster.hosts[NODE_3].power_on()
     etcdtui.wait(180)
     monkeypatch.delattr(run_script, "copy_to_host")
-    # As 0.7.0 planned it, whose runs must still resume
+    # Otherwise, a database of a cluster without quorum is downloaded.
     add_transfers = TransferPlanner.add_transfers
     monkeypatch.setattr(TransferPlanner, "add_transfers", lambda *args, is_suspect: add_transfers(*args))
     undo = plan_undo(etcdtui, etcdtui.prepared.plan)

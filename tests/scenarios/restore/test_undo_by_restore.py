@@ -236,19 +236,16 @@ def test_abandoned_undo_can_be_planned_again(simulate, step):
 
 @pytest.mark.parametrize("release", [pytest.param("4.19", marks=CI), pytest.param("4.16", marks=ALL)])
 @pytest.mark.parametrize("step", ["begin", f"aside {NODE_2}", f"data {NODE_1}", f"manifest etcd {NODE_3}"])
-def test_undo_of_an_earlier_version_is_not_resumed_and_a_new_one_works(simulate, release, step, monkeypatch):
+def test_abandoned_undo_that_moved_files_back_after_the_script_is_followed_by_a_new_one(
+    simulate, release, step, monkeypatch
+):
     """Earlier versions moved the files back even after the script, and had no conditions."""
     cluster, etcdtui = simulate(RESTORED, release=release)
     restore = etcdtui.prepared.plan.decision
     parameters = UndoParameters(format_name_timestamp(cluster.now), ran=True, beside=restore.beside)
     old_undo = undo_plan.build("restore-undone-1", "prod", undo_plan.UndoDecision(parameters, restore))
     etcdtui.run(replace_unchecked(old_undo, conditions=()), leave_after(step))
-    changes = list_host_changes(cluster)
-    finished = etcdtui.resume(old_undo)
-    assert finished.code is Refusal.STATE_CHANGED and ":undo" in finished.message
-    assert list_host_changes(cluster) == changes
-    if finished.ending is Ending.STOPPED:
-        abandon(etcdtui, old_undo)
+    abandon(etcdtui, old_undo)
 
     def stat_slowly(shell, *args):
         shell.sleep(6)  # old members that have quorum again write during the download

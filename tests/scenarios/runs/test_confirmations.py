@@ -136,14 +136,9 @@ def test_restore_that_loses_a_host_while_counting_the_loss_fails_and_asks_after_
     assert question.gate.refresh().has_changed and not cluster.list_changes("cluster-restore.sh")
 
 
-def test_restore_of_an_earlier_version_keeps_all_its_questions(simulate):
+def test_restore_resumed_without_its_plan_asks_before_the_script_and_the_network_restart(simulate):
     _, etcdtui = simulate(lose_two_hosts, release="4.16")
     plan = etcdtui.plan_restore(host=NODE_1)
-    old_plan = restore_plan.build(plan.id, plan.cluster, replace(plan.decision, merges_questions=False))
-    etcdtui.run(old_plan, leave_after("restore"))
-    loss, *others = list_confirmations(etcdtui.user)
-    assert loss.startswith("lose ")
-    assert others == [f"{NODE_2} is off", f"{NODE_3} is off", "prod", plan.decision.phrase]
     assert {"restore", "ovn"} <= set(list_gated_steps(uncover_gates(plan))) - set(list_gated_steps(plan))
 
 

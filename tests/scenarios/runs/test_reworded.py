@@ -1,7 +1,6 @@
 """Every message is reworded, and every decision stays the same: no logic depends on text for people."""
 
 from contextlib import contextmanager
-from dataclasses import replace
 
 import pytest
 
@@ -15,9 +14,9 @@ from etcdtui.procedures.engine.procedure import Failure, Gate, Goal, JobStatus, 
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.change_report import list_changes
-from etcdtui.procedures.restore.older_runs import make_restart_clients_gate
+from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
-from etcdtui.procedures.states import Ending, GateKind, StepState
+from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
@@ -135,9 +134,9 @@ def test_backup_does_not_depend_on_message_text(simulate, loses_files):
     assert (assert_independent_of_wording(decide)[0] is Ending.DONE) is not loses_files
 
 
-@pytest.mark.parametrize(("revision", "gate"), [(6, GateKind.CONFIRM), (1_000_000_006, GateKind.NONE)])
-def test_question_about_stale_watches_does_not_depend_on_earlier_messages(simulate, revision, gate):
-    decision = replace(SCENARIOS[1].make_plan_once(simulate).decision, merges_questions=False)
+@pytest.mark.parametrize(("revision", "is_stale"), [(6, True), (1_000_000_006, False)])
+def test_verdict_on_stale_watches_does_not_depend_on_earlier_messages(simulate, revision, is_stale):
+    decision = SCENARIOS[1].make_plan_once(simulate).decision
 
     def decide():
         context = FakeContext()
@@ -147,9 +146,9 @@ def test_question_about_stale_watches_does_not_depend_on_earlier_messages(simula
             "past": CheckResult(True, "A watch was answered with 410 Gone.", {"answer": "GONE"}),
             "fresh": CheckResult(True, "Passed over: no room.", {"not_needed": True}),
         }
-        return make_restart_clients_gate(decision, ends_run=False)(context).kind
+        return assess_stale_watches(decision, context).clients_may_be_stale
 
-    assert assert_independent_of_wording(decide) is gate
+    assert assert_independent_of_wording(decide) is is_stale
 
 
 def test_check_with_reworded_messages_detects_a_step_that_depends_on_message_text(simulate):

@@ -8,7 +8,6 @@ from dataclasses import replace
 from unittest.mock import patch
 
 from etcdtui.model.membership.members import Member
-from etcdtui.procedures.restore.plan import build
 from etcdtui.procedures.restore.steps.moved_files import make_move_change
 from etcdtui.procedures.restore.undo import undo_files
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
@@ -23,7 +22,6 @@ from tests.sim.files import (
     OLD_DATA_DIRECTORY,
     RESTORE_PODS,
     STATIC_PODS,
-    STOPPED_MANIFESTS,
     File,
     Manifest,
 )
@@ -399,14 +397,6 @@ def delay_usual_pod(user, cluster):
     user.at("etcd", StepState.DONE, lambda: setattr(host, "kubelet_waits_until", cluster.now + 3600))
 
 
-def restore_etcd_only(cluster, etcdtui):
-    """masternode2 is stopped with disable-etcd.sh, as in earlier releases."""
-    plan = restore(cluster, etcdtui)
-    first, *others = plan.decision.others
-    decision = replace(plan.decision, others=(replace(first, disabled=STOPPED_MANIFESTS), *others))
-    return build(plan.id, plan.cluster, decision)
-
-
 def restore_quorum(cluster, etcdtui):
     lose_quorum(cluster, etcdtui)
     return etcdtui.plan_quorum_restore(host=NODE_1)
@@ -444,7 +434,7 @@ SCENARIOS = (
     # These two differ only in how OVN-Kubernetes is restarted: by hand, or on each host.
     Scenario(restore, ALL_PODS, {"release": "4.12", "size": 4}, forget_manifest, "ci"),
     Scenario(restore, ALL_PODS, {"release": "4.16", "size": 4}, forget_manifest),
-    Scenario(restore_etcd_only, ETCD_ONLY, {"release": "4.19", "size": 4}, delay_restore_pod, tier="ci"),
+    Scenario(restore, ETCD_ONLY, {"release": "4.19", "size": 4}, delay_restore_pod, tier="ci"),
     Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}, delay_usual_pod, tier="ci"),
     Scenario(restore_quorum, SURVIVOR, {"release": "4.16", "size": 4}, forget_manifest, "ci"),
     Scenario(move_back, MOVE_BACK, {"size": 4}, tier="ci"),

@@ -21,7 +21,7 @@ from tests.support.restore.builders import (
     make_restore_survey,
     make_survivors,
 )
-from tests.support.restore.sandbox import RestoreSandbox, SandboxHost
+from tests.support.restore.sandbox import RestoreSandbox
 
 NEWEST = LAB_RELEASES["newest"]
 SCRIPT = host_files.load_release_script(NEWEST, NEWEST.scripts["cluster-restore.sh"])
@@ -49,24 +49,6 @@ def rebuild_as_released(plan: Procedure) -> Procedure:
 
 
 @pytest.fixture
-def etcd_only_sandbox(sandbox: RestoreSandbox, monkeypatch: pytest.MonkeyPatch) -> RestoreSandbox:
-    """The two hosts, with the scripts that a lab of the newest release has."""
-    monkeypatch.setenv("LAB_SUDO", "yes")
-    for host in (sandbox.recovery_host, sandbox.other_host):
-        scripts = {"/usr/local/bin/disable-etcd.sh": "disable-etcd.sh"}
-        directory = "/etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts"
-        for path, name in {**scripts, f"{directory}/etcd-common-tools": "etcd-common-tools"}.items():
-            host.path(path).write_text(
-                host_files.load_release_script(NEWEST, name).replace("@ROOT@", str(host.root))
-            )
-            host.path(path).chmod(0o755)
-        host.path(f"{directory}/etcd.env").write_text('export ETCDCTL_API="3"\n')
-    other = replace(sandbox.other_node, disabled=get_stopped_manifests_dir(sandbox.other_host))
-    sandbox.decision = replace(
-        sandbox.decision, others=(other,), etcd_only=True, waiting_pods=("etcd", "etcdctl", "etcd-rev")
-    )
+def etcd_only_sandbox(sandbox: RestoreSandbox) -> RestoreSandbox:
+    sandbox.decision = replace(sandbox.decision, etcd_only=True, waiting_pods=("etcd", "etcdctl", "etcd-rev"))
     return sandbox
-
-
-def get_stopped_manifests_dir(host: SandboxHost) -> str:
-    return str(host.root / "home/core/assets/manifests-stopped")

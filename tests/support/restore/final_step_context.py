@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import cast
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.procedures.engine.procedure import Gate, StepContext
+from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.checks import final_checks
@@ -27,15 +26,9 @@ class FakeContextWithRevisions(FakeContext):
         }
 
 
-def evaluate_watchers_step(decision: RestoreTargets, context: FakeContext) -> tuple[Gate, str]:
-    """Return the question of an older run and the step's message. The last page must agree with them."""
-    (step,) = [
-        candidate
-        for candidate in make_steps_for_decision(replace(decision, merges_questions=False))
-        if candidate.key == "watchers"
-    ]
-    assert step.make_gate is not None
-    gate = step.make_gate(cast(StepContext, context))
+def evaluate_watchers_step(decision: RestoreTargets, context: FakeContext) -> tuple[bool, str]:
+    """Return whether the last page says to restart clients, and the step's message."""
+    (step,) = [candidate for candidate in make_steps_for_decision(decision) if candidate.key == "watchers"]
     tasks = final_checks.report_remaining_tasks(decision, cast(StepContext, context))["next"]
-    assert any(task.startswith("Restart clients") for task in tasks) == bool(gate.prompt)
-    return gate, step.prechecks[0](cast(StepContext, context)).reason
+    must_restart = any(task.startswith("Restart clients") for task in tasks)
+    return must_restart, step.prechecks[0](cast(StepContext, context)).reason

@@ -16,7 +16,6 @@ from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import FakeContext, FakeRunner
-from tests.support.records import rebuild_from_record
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.restore.sandbox import FakeReporter
 
@@ -123,14 +122,6 @@ def test_ovn_steps_run_after_etcd_starts_and_before_it_is_redeployed():
     recovery, *others = (restore_plan.decision.recovery, *restore_plan.decision.reachable_others)
     assert ovn_keys == ["ovn", *(f"ovn {m.host}" for m in (recovery, *others)), "ovn workers", "ovn by hand"]
     assert keys.index("etcd") < keys.index("ovn") and keys.index("ovn workers") < keys.index("redeploy etcd")
-
-
-def test_restore_started_by_an_older_etcdtui_version_resumes_without_ovn_steps():
-    restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
-    rebuilt = rebuild_from_record(restore_plan, without=("ovn",))
-    assert [s.key for s in rebuilt.steps] == [
-        s.key for s in restore_plan.steps if not s.key.startswith(("ovn", "network"))
-    ]
 
 
 def test_node_step_deletes_databases_restarts_services_and_recreates_the_pod():

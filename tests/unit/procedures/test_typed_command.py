@@ -32,9 +32,9 @@ TYPED_FORMS = {
     ),
     "sudo cp -n LAST_MOVED_MANIFEST /to/a.yaml": run_script("restore/start_pods", "/from", "/to", "a.yaml"),
     """echo '{"maxRaftIndex":7}' | sudo tee /f""": run_script("restore/set_raft_index", "/f", "7"),
-    "sudo /backup.sh --force /dir": (
+    "sudo /backup.sh --force /dir  # or etcdctl snapshot save": (
         *(*SUDO, "timeout", "-k", "10", "900"),
-        *run_script("restore/take_backup", "/backup.sh", "/dir")[2:],
+        *run_script("restore/save_current_state", "/backup.sh", "/dir")[2:],
     ),
     r"""sudo sed -i -E 's/^( +revision:).*/\1 "0"/' /pod""": run_script("restore/set_pod_label", "/pod", "0"),
     "sudo cp /all/etcd-pod-…/etcd-pod.yaml /pod  # then resets its revision label": run_script(

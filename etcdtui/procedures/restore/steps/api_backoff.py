@@ -52,7 +52,7 @@ def make_end_backoff_step(decision: RestoreTargets) -> Step:
 
 @deferred
 def _check_no_backoff(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    if context.get_step_history(step_keys.API_STARTED).is_settled or not _find_backoff(context, decision):
+    if not _find_backoff(context, decision):
         return CheckResult(True, "the API was not seen to wait for a kubelet.")
     return CheckResult(False, "No API server is running.")
 

@@ -1,6 +1,6 @@
 """The steps after the script in a restore that stops only etcd (OpenShift 4.18 and later).
 
-For earlier releases, see bring_up_api and rollout.
+For earlier OpenShift releases, see bring_up_api and rollout.
 """
 
 from __future__ import annotations

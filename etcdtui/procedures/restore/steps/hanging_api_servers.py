@@ -39,7 +39,6 @@ HOST_READ_TIMEOUT = 10.0  # a host that is slower would cost more time than this
 def make_api_server_steps(
     decision: RestoreTargets,
     key: str = step_keys.STOP_API_SERVERS,
-    next_key: str = step_keys.START_RESTORE_POD,
     starting_nodes: Sequence[ControlPlaneNode] = (),
 ) -> tuple[Step, ...]:
     """Return the step before that which starts etcd's pod, by default on the recovery host.
@@ -55,7 +54,7 @@ def make_api_server_steps(
         explanation="Without etcd they serve nothing, and a kubelet would wait minutes for them. "
         "They get no grace period, and start again by themselves.",
         action=LocalWork(_stop_hanging_servers(decision, starting_hosts), MANUAL_STOP_ARGV),
-        skip_if=_check_none_hangs(decision, starting_hosts, next_key),
+        skip_if=_check_none_hangs(decision, starting_hosts),
         estimate=3.0,
         polls=PollScope.NOTHING,
         changes=(StepChange("API servers were restarted", planned="API servers without etcd are restarted"),),
@@ -66,11 +65,8 @@ def make_api_server_steps(
 
 @deferred
 def _check_none_hangs(
-    context: StepContext, decision: RestoreTargets, starting_hosts: Sequence[str], next_key: str
+    context: StepContext, decision: RestoreTargets, starting_hosts: Sequence[str]
 ) -> CheckResult:
-    # A run of an earlier etcdtui gets this step when it is resumed, even in the middle of its rollout.
-    if any(context.get_step_history(key).is_settled for key in (next_key, step_keys.API_STARTED)):
-        return CheckResult(True, "etcd's pod has already been started.")
     if servers := _find_hanging_servers(context, decision, starting_hosts):
         return CheckResult(False, f"The API server on {join_with_and(sorted(servers))} has no etcd.")
     return CheckResult(True, "no API server was seen to hold up etcd's start.")

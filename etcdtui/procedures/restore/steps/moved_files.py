@@ -6,12 +6,14 @@ The undo of a restore follows these declarations: it moves back whatever a step 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.restore.decision import ControlPlaneNode
+from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.states import StepState
 
 UNDO_ORDER_FILES, UNDO_ORDER_DATA, UNDO_ORDER_PODS, UNDO_ORDER_ETCD = range(4)
@@ -78,7 +80,21 @@ def make_data_move_change(
     return replace(change, undo_sources=(destination, later_destination)) if later_destination else change
 
 
-def make_disable_etcd_reporter(node: ControlPlaneNode, earlier_destination: str) -> ChangesFromHistory:
+def declare_disable_script_moves(decision: RestoreTargets, stop_steps: Iterable[Step]) -> Iterator[Step]:
+    """Tell the report and the undo where etcd's manifest is on a host that disable-etcd.sh has stopped."""
+    nodes = {step_keys.name_pod_stop(node.host): node for node in decision.stopped_nodes if node.disabled}
+    for step in stop_steps:
+        if node := nodes.get(step.key):
+            moved = decision.get_moved_manifest_path(node, "etcd")
+            change = make_manifest_move_change(
+                node, "etcd", node.disabled_manifest, earlier_destination=moved
+            )
+            yield replace(step, changes=(change,), derive_changes=_make_disable_etcd_reporter(node, moved))
+        else:
+            yield step
+
+
+def _make_disable_etcd_reporter(node: ControlPlaneNode, earlier_destination: str) -> ChangesFromHistory:
     """Return a function that reports where disable-etcd.sh, or an earlier attempt, moved etcd's manifest.
 
     The script may fail while it waits, after it has already moved the manifest.

@@ -22,7 +22,6 @@ from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepCon
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.source import RestoreSource
-from etcdtui.procedures.restore.steps.raise_revision import check_script_started
 from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT, make_host_identity_check
 from etcdtui.shell import load_script
 
@@ -43,7 +42,6 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         action=HostCommand((*node.layout.sudo, *script, path, UNUSED_REVISION), repeatable=True),
         host=node.host,
         prechecks=(make_host_identity_check(node),),
-        skip_if=check_script_started(),
         already_done=check_pod_label(decision),
         goal=Goal(check_pod_label(decision), timeout=10.0, polls=PollScope.NOTHING),
         polls=PollScope.MEMBERS,

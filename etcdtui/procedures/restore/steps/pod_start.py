@@ -83,7 +83,7 @@ def _start_etcd_pod(
 
 @deferred
 def _check_restart_unneeded(context: StepContext, target: PodTarget) -> CheckResult:
-    if context.get_step_history(step_keys.API_STARTED).is_settled or _are_pods_started(context, target):
+    if _are_pods_started(context, target):
         return CheckResult(True, "the kubelet has already started etcd's pod.")
     return CheckResult(False, f"etcd's pod has not been seen to start on {target.host}.")
 

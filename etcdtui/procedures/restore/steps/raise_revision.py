@@ -25,7 +25,7 @@ from etcdtui.model.planning.data_inventory import DataInventory, list_hosts
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.monitoring.api_servers import read_cached_revisions
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
+from etcdtui.procedures.engine.deferred import deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
     Goal,
     LocalWork,
@@ -37,7 +37,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.restore import revision_bump, step_keys
 from etcdtui.procedures.restore.chosen_backup import get_restored_revision
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.script_output import advise_new_plan, may_have_started_etcd
+from etcdtui.procedures.restore.script_output import advise_new_plan
 from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.surveying.databases import read_database, read_stopped_data
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
@@ -88,7 +88,6 @@ def _make_raise_step(host: str, action: LocalWork, method: str, change: str) -> 
         explanation=f"A client that has seen a higher revision would keep stale objects. {method}",
         action=action,
         host=host,
-        skip_if=check_script_started(),
         polls=PollScope.MEMBERS,
         estimate=10.0,
         changes=(StepChange(change, host=host),),
@@ -116,7 +115,6 @@ def make_read_caches_step(decision: RestoreTargets) -> Step:
         title="Check the API servers' revision",
         explanation="The restored etcd must start above it, even if no database has it any more.",
         goal=Goal(read_caches, polls=PollScope.NOTHING),
-        skip_if=check_script_started(),
     )
 
 
@@ -140,14 +138,6 @@ def _build_raise_snapshot_command(decision: RestoreDecision, amount: str) -> tup
     snapshot = f"{decision.restore_directory}/{decision.backup.snapshot.name}"
     tools = (layout.resolve(layout.client_tools), layout.etcd_env, layout.common_tools)
     return (*layout.sudo, *script, snapshot, decision.raised_snapshot, amount, *tools)
-
-
-@deferred
-def check_script_started(context: StepContext) -> CheckResult:
-    """Pass in a run of an earlier version that has already got past this point."""
-    if may_have_started_etcd(context.get_step_history(step_keys.SCRIPT)):
-        return CheckResult(True, "the script has already been started.")
-    return CheckResult(False, "The script has not started etcd yet.")
 
 
 def get_highest_seen_revision(decision: RestoreTargets, context: StepContext) -> int:
@@ -282,9 +272,6 @@ def _raise_snapshot(
 @precheck(Refusal.FILE_CHANGED)
 def check_revision_raised(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the revision is as it was set. etcd's pod rewrites revision.json if it runs for a moment."""
-    if context.get_fact(step_keys.RAISE_REVISION, "not_needed"):
-        message = "An earlier version started this restore, and did not check etcd's starting revision."
-        return CheckResult(False, f"{message} {advise_new_plan()}", code=Refusal.STATE_CHANGED)
     start = context.get_fact(step_keys.RAISE_REVISION, START_FACT)
     if start is None or not decision.etcd_only:
         return CheckResult(True, "The restore does not depend on revision.json.")

@@ -84,7 +84,7 @@ def _make_per_node_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 
 def summarize_ovn_restart(steps: Sequence[Step]) -> LabelledLines:
     """Return the plan's line about the restarts that run without a question, if there are any."""
-    if not any(step.key == CONTROL_PLANE_STEP_KEY and step.covered_gate for step in steps):
+    if not any(step.key == CONTROL_PLANE_STEP_KEY for step in steps):
         return ()
     return (("Network", "with OVN-Kubernetes, each node is offline for about a minute"),)
 

@@ -228,7 +228,7 @@ def make_restore_gate(
     backup = decision.backup
     age_seconds = None if now is None else compute_backup_age(backup.taken or None, now)
     backup_age = "" if age_seconds is None else f"{format_duration(age_seconds)} old, "
-    if decision.merges_questions and decision.had_quorum:  # it is still writing, so a count would be too low
+    if decision.had_quorum:  # it is still writing, so a count would be too low
         lost = describe_loss(decision, backup.revision)
     caveat = () if decision.counted or decision.old_data else (("Loss", "cannot be counted in revisions"),)
     unread = join_with_and(decision.unread_hosts)

@@ -32,7 +32,7 @@ from etcdtui.procedures.restore.surveying.host_state import read_host_states
 from etcdtui.text import join_with_and, sanitize
 
 WAIT_STEP_KEY = "no rollout"
-WAS_IDLE_FACT = "was_idle"  # missing if the step was skipped, or an older run lacks it
+WAS_IDLE_FACT = "was_idle"  # missing if the step was skipped
 HAD_NO_QUORUM_FACT = "had_no_quorum"  # the wait ended during a lasting loss of quorum
 PROMPT_AFTER_SECONDS = 60.0  # soon, because a rollout that never ends may be the reason for the restore
 USUAL_WAIT_SECONDS = 600.0

@@ -31,7 +31,6 @@ from etcdtui.procedures.restore.surveying.host_state import make_host_identity_c
 from etcdtui.procedures.restore.surveying.survey import Survey, fetch_host_report
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.procedures.states import GateKind
-from etcdtui.shell import load_script
 from etcdtui.text import format_size, sanitize
 
 CONTINUE_WITHOUT_STEP_KEY = "without"
@@ -64,7 +63,7 @@ def choose_fresh_backup_host(survey: Survey) -> FreshBackup:
             and (survivor.position == newest.position or {survivor.name, newest.name} <= healthy_names)
         ]
         newest = find_newest_survivor(substitutes) or newest
-    return FreshBackup(newest.host, newest.size, has_fallback=True)
+    return FreshBackup(newest.host, newest.size)
 
 
 def _can_start_job(survey: Survey, host: str) -> bool:
@@ -118,9 +117,6 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
 def _build_backup_command(decision: RestoreDecision, node: ControlPlaneNode) -> tuple[str, ...]:
     layout = node.layout
     prefix = (*layout.sudo, "timeout", "-k", "10", str(BACKUP_TIMEOUT))
-    if not decision.fresh.has_fallback:  # a run of an earlier version keeps its command
-        args = (layout.resolve(layout.backup_script), decision.fresh_backup_directory)
-        return (*prefix, "sh", "-c", load_script("restore/take_backup"), "etcdtui-fresh", *args)
     return (*prefix, *build_forced_backup_script(layout, decision.fresh_backup_directory, node.client_url))
 
 

@@ -15,7 +15,6 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift.host.static_pod_state import build_start_kubelet_command
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, LocalWork, Step, StepContext
 from etcdtui.procedures.move_aside import build_move_command, describe_mounted_data
 from etcdtui.procedures.restore import step_keys
@@ -64,10 +63,10 @@ _FIRST_KEY_FACT = ("Unknown key", "for that, this run accepts a host's first SSH
 def make_confirm_off_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the step, if any, in which the user confirms that the unreachable hosts are powered off."""
     hosts = [node.host for node in decision.powered_off_others]
-    return (make_confirm_off_step(*hosts),) if hosts else ()
+    return (_make_confirm_off_step(hosts),) if hosts else ()
 
 
-def make_confirm_off_step(*hosts: str) -> Step:
+def _make_confirm_off_step(hosts: Sequence[str]) -> Step:
     names = join_with_and(hosts)
     if len(hosts) == 1:
         subject = f"{names} is"
@@ -141,19 +140,12 @@ def make_start_kubelets_step(decision: RestoreTargets) -> Step:
             start_stopped_kubelets(targets),
             build_start_kubelet_command(decision.recovery.layout, running=False),
         ),
-        skip_if=_check_no_start_needed(targets),
+        skip_if=check_no_kubelet_stopped(targets),
         polls=PollScope.MEMBERS,
         changes=(StepChange("stopped kubelets were started", planned="every kubelet is running"),),
         estimate=2.0,
         derive_changes=list_kubelet_changes,
     )
-
-
-@deferred
-def _check_no_start_needed(context: StepContext, targets: Sequence[PodTarget]) -> CheckResult:
-    if context.get_step_history(step_keys.SCRIPT).has_started:  # in a run of an earlier etcdtui
-        return CheckResult(True, "the script has already been started.")
-    return check_no_kubelet_stopped(targets)(context)
 
 
 def make_recovery_kubelet_steps(decision: RestoreTargets) -> tuple[Step, ...]:
@@ -183,15 +175,13 @@ def make_recovery_kubelet_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     return (step,)
 
 
-def make_stop_containers_step(decision: RestoreTargets, later_step_key: str) -> Step:
-    """A run of an earlier etcdtui that is past the later step has waited for each pod by itself."""
+def make_stop_containers_step(decision: RestoreTargets) -> Step:
     return Step(
         key=step_keys.PODS_STOPPED,
         title="Stop the pods' containers",
         explanation="They stop on all hosts at the same time, with their grace period. No data is moved "
         "until then.",
         action=LocalWork(stop_pods(list_pod_targets(decision)), MANUAL_STOP_ARGV),
-        skip_if=_check_step_settled(later_step_key),
         polls=PollScope.MEMBERS,
         goal=Goal(
             check_pods_stopped(decision),
@@ -205,13 +195,6 @@ def make_stop_containers_step(decision: RestoreTargets, later_step_key: str) -> 
         ),
         derive_changes=lambda history: (),  # the moved manifests stand for it
     )
-
-
-@deferred
-def _check_step_settled(context: StepContext, key: str) -> CheckResult:
-    if context.get_step_history(key).is_settled:
-        return CheckResult(True, "this run has already waited for each pod.")
-    return CheckResult(False, "The pods may still be running.")
 
 
 def make_move_data_step(

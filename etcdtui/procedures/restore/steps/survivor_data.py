@@ -81,12 +81,7 @@ def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         estimate=estimate_verification_seconds(decision),
         changes=(),
     )
-    return (verify_step,) if _delivers_after_stop(decision) else (verify_step, make_deliver_step(decision))
-
-
-def _delivers_after_stop(decision: RestoreDecision) -> bool:
-    """A run of an earlier etcdtui has no first copy on the host, and would have to upload it."""
-    return not (decision.stops_all_pods_first or decision.moved_database)
+    return verify_step, make_deliver_step(decision)
 
 
 def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
@@ -104,8 +99,6 @@ def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         changes=(),
     )
     after_copy = [] if decision.moved_database else [verify_step]
-    if _delivers_after_stop(decision):
-        after_copy.append(make_deliver_step(decision))
     return make_restore_script_steps(decision, make_survivor_question(decision), *after_copy)
 
 

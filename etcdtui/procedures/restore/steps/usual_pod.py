@@ -59,7 +59,7 @@ def make_usual_pod_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     return (
         _make_replace_step(decision),
         _make_stop_step(decision),
-        *make_api_server_steps(decision, step_keys.STOP_API_SERVERS_AGAIN, step_keys.START_USUAL_POD),
+        *make_api_server_steps(decision, step_keys.STOP_API_SERVERS_AGAIN),
         make_pod_start_step(decision, step_keys.START_USUAL_POD),
         wait_step,
     )

@@ -72,8 +72,6 @@ def read_restore_host_state(
     if node == decision.recovery:  # cluster-restore.sh moves these manifests itself
         for pod in decision.non_etcd_pods_to_stop:
             manifest_path_pairs += ["", decision.get_old_manifest_path(pod)]
-    if node.disabled_manifest:
-        manifest_path_pairs += ["", node.disabled_manifest]
     argv = (
         *layout.sudo,
         "sh",
@@ -168,13 +166,6 @@ def _check_manifest_moved_in_state(
             restored_note = f", and so is {moved_path}: someone put it back. Move it out again"
         return CheckResult(False, f"{node.get_manifest_path(pod)} is still on {node.host}{restored_note}.")
     manifest_path = decision.get_moved_manifest_path(node, pod)
-    # etcd's manifest may have been moved by disable-etcd.sh instead, which uses its own directory.
-    if (
-        pod == "etcd"
-        and manifest_path not in state.moved_manifests
-        and node.disabled_manifest in state.moved_manifests
-    ):
-        manifest_path = node.disabled_manifest
     has_manifest = manifest_path in state.moved_manifests
     manifest_note = f"its manifest is {manifest_path}." if has_manifest else NO_MANIFEST_CLAUSE
     return CheckResult(

@@ -1,4 +1,4 @@
-"""Whether etcd's data still comes from a restore. A later one by hand or by 0.6.0 has left no record."""
+"""Whether etcd's data still comes from a restore. A later one, such as by hand, may have left no record."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ class UndoParameters:
 
     ``stamp`` becomes part of the names of newly moved files. ``ran`` is whether the restore's script started,
     and ``since`` when, in epoch seconds. ``open`` lists the restore's jobs without a recorded end, and
-    ``bare`` the hosts that have no old data. ``beside`` is as in RestoreTargets, or None in older records.
+    ``bare`` the hosts that have no old data. ``beside`` is as in RestoreTargets, and None counts as empty.
     """
 
     stamp: str
@@ -27,7 +27,7 @@ class UndoParameters:
     failed_before_etcd: bool = False  # every attempt of the script ended before it could start etcd
     has_quorum: bool = False  # when the undo was planned
     was_restore_finished: bool = False
-    started_at: float = 0.0  # of the restore; 0 in older records
+    started_at: float = 0.0  # of the restore
     owner: str = ""  # who ran the restore
     locking_run: str = ""  # the restore's ID, if its lock was still on the hosts
 

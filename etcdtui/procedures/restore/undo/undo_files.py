@@ -53,22 +53,14 @@ class MovedFiles:
         moved_by_restore = self.locations.get((node.host, node.get_manifest_path(pod)), ())
         return (*moved_by_restore, self.targets.get_moved_manifest_path(node, pod))
 
-    def list_data_locations(self, node: ControlPlaneNode) -> tuple[str, ...]:
-        """List where the restore may have put a host's data."""
-        data_locations = self.locations.get((node.host, node.member_directory), ())
-        is_older_record = self.undo.beside is None  # those know only the first location
-        return data_locations[:1] if is_older_record else data_locations
-
     def list_data_sources(self, node: ControlPlaneNode) -> tuple[str, ...]:
         """List from where a host's data is moved back, in the order in which they are tried."""
         if self.undo.failed_before_etcd and node == self.restore.recovery:  # the script left it in place
             renamed = filter(None, [self.restore.unreadable_data])
             return (*renamed, self.targets.get_moved_data_path(node), self.restore.copied_data)
         # Data that the restore never moved, or that is back already, has just been moved away by the undo.
-        # Where etcd may have started, as in runs of earlier versions, their commands are kept as they were.
-        if not self.undo.may_have_started_etcd or node == self.restore.recovery:
-            return (*self.list_data_locations(node), self.targets.get_moved_data_path(node))
-        return self.list_data_locations(node)
+        moved_by_restore = self.locations.get((node.host, node.member_directory), ())
+        return (*moved_by_restore, self.targets.get_moved_data_path(node))
 
     def find_data(self, cluster: ClusterAccess, node: ControlPlaneNode) -> str:
         """Return the directory with the data that the host would start with, or "". Raises Unreachable."""
@@ -87,22 +79,12 @@ def locate_moved_files(restore: RestoreTargets, undo: UndoParameters) -> MovedFi
             if change.path:
                 host_and_path = (change.host, change.path)
                 locations[host_and_path] = (*locations.get(host_and_path, ()), *change.undo_sources)
-    others = tuple(replace(node, disabled="") for node in restore.others)
-    targets = replace(
-        restore, stamp=undo.stamp, beside=undo.beside or (), others=others, stops_all_pods_first=True
-    )
+    targets = replace(restore, stamp=undo.stamp, beside=undo.beside or (), stops_all_pods_first=True)
     return MovedFiles(restore, undo, targets, locations)
 
 
 def check_old_data_exists(files: MovedFiles, cluster: ClusterAccess) -> CheckResult:
-    """Check that the restored etcd never started, and that every host still has data to return to."""
-    if files.undo.may_have_started_etcd:  # only earlier versions planned that
-        return CheckResult(
-            False,
-            "Clients may have seen the restored etcd. With the old files, its revision would go backwards, "
-            f"and they would keep stale objects. {_advise_new_undo()}",
-            code=Refusal.STATE_CHANGED,
-        )
+    """Check that every host still has data to return to."""
     for node in files.nodes_with_data:
         if not files.find_data(cluster, node):
             return CheckResult(

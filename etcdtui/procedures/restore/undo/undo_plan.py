@@ -298,7 +298,7 @@ def _list_other_data_locations(
     movers = [decision for earlier in predecessors if (decision := read_decision(earlier, RestoreTargets))]
     in_place = restore.stopped_nodes
     if undo.may_have_started_etcd:
-        # An abandoned undo of an earlier version may have moved it back, without starting etcd yet.
+        # An abandoned undo may have moved it back, without starting etcd yet.
         histories = (build_history(run.entries) for run in earlier_undos if has_changes_to_undo(run))
         history = next(histories, RunHistory())
         in_place = tuple(
@@ -334,7 +334,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
     undo, origin = decision.undo, decision.data_origin
     steps = tuple(
         replace(step, make_gate=add_restore_age(step.make_gate, undo.started_at, undo.owner, origin.doubt))
-        if step.key == step_keys.CONFIRMATION and step.make_gate and undo.started_at
+        if step.key == step_keys.CONFIRMATION and step.make_gate
         else step
         for step in steps
     )

@@ -14,10 +14,9 @@ from typing import Any
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key, format_key_hint
+from etcdtui.guidance.current_hints import format_key_hint
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.member_state import MemberState
@@ -38,7 +37,6 @@ from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.phases import assign_phase
 from etcdtui.procedures.restore.steps.checks.check_images import warn_about_images
-from etcdtui.procedures.restore.steps.checks.final_checks import list_clients_to_restart
 from etcdtui.procedures.restore.steps.hanging_api_servers import make_api_server_steps
 from etcdtui.procedures.restore.steps.move_back import (
     check_manifest_usable,
@@ -76,7 +74,7 @@ from etcdtui.procedures.static_pods import (
 from etcdtui.text import join_with_and
 
 MOVE_RESTORED_DATA_REASON = "This makes way for the old data."
-POD_START_STEP_KEY, OLD_CLUSTER_STEP_KEY = "start pods", "quorum"
+OLD_CLUSTER_STEP_KEY = "quorum"
 ETCD_START_SECONDS = 120.0  # enough for the kubelet to restart it three times
 QUORUM_RETURN_TIMEOUT = 900.0  # seconds for etcd to regain its quorum, and its operator its lease
 
@@ -90,7 +88,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
         "The old data can be moved back only while etcd is stopped.",
         make_undo_gate(restore, outlook),
     )
-    api_server_steps = make_api_server_steps(targets, next_key=POD_START_STEP_KEY, starting_nodes=nodes)
+    api_server_steps = make_api_server_steps(targets, starting_nodes=nodes)
     phases = (
         assign_phase(
             f"Stop {restore.cluster_label}",
@@ -101,7 +99,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
                 goal=Goal(warn_about_images(targets), polls=PollScope.NOTHING),
             ),
             *make_stop_pods_steps(targets),
-            make_stop_containers_step(targets, step_keys.name_data_move(restore.recovery.host)),
+            make_stop_containers_step(targets),
             *(make_move_data_step(targets, node, MOVE_RESTORED_DATA_REASON) for node in nodes),
         ),
         assign_phase(
@@ -122,9 +120,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
         ),
         assign_phase(
             "Check the old cluster",
-            make_wait_for_old_cluster_step(
-                restore, undo.bare, script_ran=undo.may_have_started_etcd, regained_quorum=undo.has_quorum
-            ),
+            make_wait_for_old_cluster_step(restore, undo.bare, regained_quorum=undo.has_quorum),
         ),
     )
     return tuple(chain.from_iterable(phases))
@@ -222,7 +218,7 @@ def _make_move_manifest_back_step(files: MovedFiles, node: ControlPlaneNode, pod
 def _make_pod_start_step(decision: RestoreTargets) -> Step:
     targets = list_pod_targets(decision)
     return Step(
-        key=POD_START_STEP_KEY,
+        key="start pods",
         title="Start the pods",
         explanation="A kubelet is restarted if it has never reached the API, or does not start its pods.",
         action=LocalWork(
@@ -267,32 +263,18 @@ def make_wait_for_old_cluster_step(
     restore: RestoreTargets,
     hosts_without_data: tuple[str, ...] = (),
     *,
-    script_ran: bool = False,
     regained_quorum: bool = False,
 ) -> Step:
     """Return the step that waits for the old cluster.
 
     It waits for quorum only if the cluster had it before the restore, or has regained it since.
-    ``script_ran`` is set only in runs of earlier versions, which moved files back although clients had seen
-    the restored cluster.
     """
     had_quorum = restore.had_quorum or regained_quorum
     nodes = [node for node in restore.stopped_nodes if node.host not in hosts_without_data]
     operator_wait = PodWatch(OperatorWait(_check_operator_idle, steady=True), WatchedPods(pod=API_SERVER))
 
-    def report_success(context: StepContext, message: str, *first_tasks: str) -> CheckResult:
-        if not script_ran:
-            return CheckResult(True, message, build_open_item_facts(context.view()))
-        restart_tasks = (
-            Advice(f"Restart {name}:", instructions)
-            for name, instructions in list_clients_to_restart(restore, context).items()
-        )
-        stale_warning = "Clients may still hold the state of the restored cluster: restart them."
-        return CheckResult(
-            True,
-            f"{message} {stale_warning}",
-            build_open_item_facts(context.view(), *first_tasks, *restart_tasks),
-        )
+    def report_success(context: StepContext, message: str) -> CheckResult:
+        return CheckResult(True, message, build_open_item_facts(context.view()))
 
     def check(context: StepContext) -> CheckResult:
         health = assess_cluster(context.view()).health
@@ -333,7 +315,6 @@ def make_wait_for_old_cluster_step(
             context,
             f"etcd is running on {names} with its old data. {restore.cluster} is as it was before the "
             f"restore, still without quorum.{failure_note}",
-            cite_hint("Restore quorum first", format_key(WriteKey.RESTORE), ""),
         )
 
     if had_quorum:

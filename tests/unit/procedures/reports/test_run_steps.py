@@ -43,9 +43,7 @@ def restore_plan():
 @pytest.mark.parametrize("header", RELEASED_HEADERS, ids=lambda header: header["id"])
 def test_record_of_a_released_version_has_the_lines_of_the_plan_that_resumes_it(header, tmp_path):
     run = read_run_from_header(header, tmp_path)
-    steps = [
-        step for step in registry.rebuild_for_resume(run).steps if step.key in {s.key for s in run.steps}
-    ]
+    steps = [step for step in registry.rebuild_procedure(run).steps if step.key in {s.key for s in run.steps}]
     results = list_step_results(run)
     assert [{part.key for part in result.parts or (result,)} for result in results] == [
         {step.key for step in phase.steps} for phase in group_into_phases(steps)
@@ -69,12 +67,6 @@ def test_restore_is_listed_under_the_numbers_of_its_plan_and_so_are_its_raw_reco
     text = " ".join(" ".join(format_run_details(run)).split())
     assert "1 min 12 s done Restore etcd on masternode1 Restored." in text and "precheck" not in text
     assert "4.3 precheck: yes: All stopped." in " ".join(format_raw_records(run, results)[0].split())
-
-
-def test_step_that_a_later_version_added_on_resume_is_listed_in_its_place(restore_plan):
-    run = record_plan(restore_plan, [make_entry(0, "header"), make_state(1, "no rollout", "done")])
-    older_run = replace(run, steps=tuple(step for step in run.steps if step.key != "no rollout"))
-    assert list_step_results(older_run) == list_step_results(run)
 
 
 def test_record_whose_plan_cannot_be_rebuilt_lists_every_recorded_step():

@@ -166,18 +166,10 @@ def test_bump_amount_of_the_restore_pod_depends_on_the_hosts_revision_file(
     )
 
 
-def test_resumed_restore_keeps_its_bump_and_requests_none_if_its_journal_predates_bumps() -> None:
+def test_resumed_restore_keeps_its_bump() -> None:
     restore_plan = plan_with_versions("3.5.14", "3.5.14", "3.5.14")
     again = rebuild_from_record(restore_plan)
-    assert [(s.key, s.argv, s.explanation) for s in again.steps] == [
-        (s.key, s.argv, s.explanation) for s in restore_plan.steps
-    ]
-    older = rebuild_from_record(restore_plan, without=("bump", "raising")).decision
-    assert revision_bump.build_restore_command(older) == (
-        *BUMP_COMMAND[:2],
-        BUMP_COMMAND[-1],
-        older.restore_directory,
-    )
+    assert again.get_step("restore").argv[: len(BUMP_COMMAND)] == BUMP_COMMAND
 
 
 def test_bump_is_not_supported_if_the_script_was_replaced_after_planning() -> None:

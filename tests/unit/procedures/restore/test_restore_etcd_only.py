@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 from pathlib import Path
 
 from etcdtui.procedures.engine.procedure import (
@@ -24,7 +23,6 @@ from tests.support.restore.etcd_only_release import (
     RELATED_FILES,
     SCRIPT,
     etcd_only_sandbox,
-    get_stopped_manifests_dir,
     make_etcd_only_plan,
     make_etcd_only_survey,
 )
@@ -108,34 +106,6 @@ def test_completion_banner_and_nonempty_directory_error_are_parsed() -> None:
         f"{moved}folder /var/lib/etcd is not empty, please review and remove all files in it\n"
     )
     assert "contains other files" in full.error and full.old_data_moved and not full.completed
-
-
-def test_disable_etcd_sh_stops_etcd_and_leaves_the_other_pods(etcd_only_sandbox: RestoreSandbox) -> None:
-    stop = etcd_only_sandbox.get_step("stop etcd masternode2")
-    assert stop.goal is not None
-    assert not stop.goal.check(etcd_only_sandbox.context).allowed
-    etcd_only_sandbox.set_running()
-    output = subprocess.run(stop.argv, capture_output=True, text=True, check=True).stdout
-    assert (
-        parse_script_progress(output).moved_manifests == ("etcd",)
-        and "etcd-rev" in parse_script_progress(output).stopped_containers
-    )
-    assert (
-        Path(get_stopped_manifests_dir(etcd_only_sandbox.other_host), "etcd-pod.yaml").read_text() == "etcd"
-    )
-    assert etcd_only_sandbox.other_host.path("/etc/kubernetes/manifests/kube-apiserver-pod.yaml").exists()
-    result = stop.goal.check(etcd_only_sandbox.context)
-    assert (
-        result.allowed
-        and f"its manifest is {get_stopped_manifests_dir(etcd_only_sandbox.other_host)}/etcd-pod.yaml"
-        in result.reason
-    )
-    subprocess.run(stop.argv, capture_output=True, check=True)  # running it twice is harmless
-    etcd_only_sandbox.set_running("etcd-rev")
-    assert "etcd-rev is still running" in etcd_only_sandbox.check_goal("stopped")[1]
-    etcd_only_sandbox.set_running()
-    etcd_only_sandbox.run_command("aside masternode2")
-    assert etcd_only_sandbox.check_goal("aside masternode2")[0]
 
 
 def test_safety_copy_leaves_the_revision_file_in_place_for_the_script(

@@ -163,7 +163,6 @@ def test_etcdctl_takes_the_fresh_backup_only_while_a_restore_pod_runs(
     scripts = host.layout.etcd_scripts
     host.path(f"{scripts}/etcd.env").write_text("export ETCDCTL_KEY=/k/static-pod-certs/a.key")
     host.path(f"{scripts}/etcd-common-tools").write_text(f"dl_etcdctl() {{ PATH={etcdctl.parent}:$PATH; }}")
-    decision = replace(decision, fresh=replace(decision.fresh, has_fallback=True))
     step = safety_backup.make_fresh_backup_steps(decision)[0]
     result = subprocess.run(step.argv, check=False, capture_output=True, text=True)
     files = list(Path(decision.fresh_backup_directory).iterdir())

@@ -15,7 +15,6 @@ from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps import report
 from etcdtui.procedures.restore.steps.checks import final_checks, stale_watches
-from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_number
 from tests.support.restore.etcdctl_responses import make_decision_for_first_node
 from tests.support.restore.fake_watch import EXPIRED_EVENT, FakeWatchApi
@@ -58,8 +57,8 @@ def test_watch_starts_at_the_highest_revision_from_before_the_restore() -> None:
 def test_clients_need_no_restart_if_the_revision_was_bumped_and_the_watch_gets_410_gone() -> None:
     decision, context = make_decision_for_first_node(), FakeWatchApi([EXPIRED_EVENT], **BUMPED)
     run_test_watch(decision, context)
-    gate, message = evaluate_watchers_step(decision, context)
-    assert gate.kind is GateKind.NONE
+    must_restart, message = evaluate_watchers_step(decision, context)
+    assert not must_restart
     assert (
         f"revision {format_number(10_400)} was answered with 410 Gone {EVERYWHERE}, so clients relist"
         in message
@@ -120,8 +119,8 @@ def test_clients_must_be_restarted_if_the_watch_gets_no_410_despite_a_revision_b
 ) -> None:
     decision, context = make_decision_for_first_node(), FakeWatchApi(events, **BUMPED)
     run_test_watch(decision, context)
-    gate, message = evaluate_watchers_step(decision, context)
-    assert gate.kind is GateKind.CONFIRM
+    must_restart, message = evaluate_watchers_step(decision, context)
+    assert must_restart
     assert (
         f"was raised above that, but a watch from revision {format_number(10_400)} {expected} {EVERYWHERE}, "
         "so clients do not" in message
@@ -135,13 +134,13 @@ def test_clients_must_be_restarted_without_a_revision_bump_whatever_the_watch_re
         FakeWatchApi([EXPIRED_EVENT], **NOT_BUMPED),
     )
     run_test_watch(decision, context)
-    gate, message = evaluate_watchers_step(decision, context)
-    assert gate.kind is GateKind.CONFIRM and "it was not raised above that" in message
+    must_restart, message = evaluate_watchers_step(decision, context)
+    assert must_restart and "it was not raised above that" in message
     assert f"410 Gone {EVERYWHERE}, which does not help clients that reconnected earlier" in message
     context = FakeWatchApi([], **NOT_BUMPED)
     run_test_watch(decision, context)
-    gate, message = evaluate_watchers_step(decision, context)
-    assert gate.kind is GateKind.CONFIRM and f"stayed silent {EVERYWHERE}." in message
+    must_restart, message = evaluate_watchers_step(decision, context)
+    assert must_restart and f"stayed silent {EVERYWHERE}." in message
 
 
 @pytest.mark.parametrize(
@@ -157,14 +156,14 @@ def test_clients_must_be_restarted_without_a_revision_bump_whatever_the_watch_re
 def test_revisions_alone_decide_whether_clients_need_a_restart_if_the_watch_cannot_be_tested(
     refused: Any,
 ) -> None:
-    for revisions, kind in ((BUMPED, GateKind.NONE), (NOT_BUMPED, GateKind.CONFIRM)):
+    for revisions, expected in ((BUMPED, False), (NOT_BUMPED, True)):
         decision, context = (
             replace(make_decision_for_first_node(), highest_revision=10_000),
             FakeWatchApi(refused, **revisions),
         )
         assert f"was not tried out {EVERYWHERE}: " in run_test_watch(decision, context)
-        gate, message = evaluate_watchers_step(decision, context)
-        assert gate.kind is kind and f"was not tried out {EVERYWHERE}: " in message
+        must_restart, message = evaluate_watchers_step(decision, context)
+        assert must_restart is expected and f"was not tried out {EVERYWHERE}: " in message
 
 
 def test_watch_error_counts_as_untested_even_if_its_text_resembles_a_result() -> None:
@@ -193,7 +192,7 @@ def test_clients_need_no_restart_after_a_lossless_quorum_restore_even_if_the_wat
         FakeWatchApi([], etcd=951, safe=950),
     )
     run_test_watch(decision, context)
-    assert evaluate_watchers_step(decision, context)[0].kind is GateKind.NONE
+    assert not evaluate_watchers_step(decision, context)[0]
 
 
 def test_one_silent_api_server_requires_restarts_and_is_found_without_a_kubeconfig() -> None:
@@ -204,7 +203,7 @@ def test_one_silent_api_server_requires_restarts_and_is_found_without_a_kubeconf
     context.set_response("masternode1", FORBIDDEN)
     context.set_response("masternode2", [])
     assert run_test_watch(decision, context).endswith("stayed silent on masternode2.")
-    assert evaluate_watchers_step(decision, context)[0].kind is GateKind.CONFIRM
+    assert evaluate_watchers_step(decision, context)[0]
 
 
 def test_watch_events_are_classified_and_malformed_events_are_rejected() -> None:

@@ -17,7 +17,6 @@ from tests.support.procedures.fakes import (
     make_procedure,
     run_procedure,
 )
-from tests.support.restore.etcd_only_release import make_etcd_only_plan, rebuild_as_released
 from tests.support.restore.quorum_builders import make_quorum_plan, make_quorum_survey
 from tests.support.restore.sandbox import RestoreSandbox, sandbox
 
@@ -77,25 +76,11 @@ def test_restore_step_has_a_watchdog(sandbox: RestoreSandbox) -> None:
     assert step.action.watch is not None
 
 
-def test_disable_etcd_and_quorum_restore_scripts_have_watchdogs_that_name_the_script(
-    sandbox: RestoreSandbox,
-) -> None:
-    newest = rebuild_as_released(make_etcd_only_plan())
-    steps = [s for s in newest.steps if s.argv[-1:] == ("/usr/local/bin/disable-etcd.sh",)]
-    assert len(steps) == 2
-    for step in (*steps, make_quorum_plan(make_quorum_survey(900, 950, 900)).get_step("restore")):
-        assert step.action.watch is not None
-        status = step.action.watch(sandbox.context, "", 300.0)
-        assert f"{step.argv[-1].rpartition('/')[2]} on {step.host} has printed nothing" in status.alarm
-        assert "To undo it" in status.alarm
-
-
-def test_alarm_for_another_script_names_that_script_and_its_host(sandbox: RestoreSandbox) -> None:
-    sandbox.set_running("etcd")
-    status = make_script_watcher(
-        sandbox.decision, sandbox.decision.recovery, "disable-etcd.sh", "Move it back."
-    )(sandbox.context, f"{WAITING_OUTPUT}{'.' * 45}", 0.0)
-    assert status.alarm.startswith("disable-etcd.sh on masternode1 has waited 45 s")
+def test_quorum_restore_script_has_a_watchdog_that_names_it(sandbox: RestoreSandbox) -> None:
+    step = make_quorum_plan(make_quorum_survey(900, 950, 900)).get_step("restore")
+    status = step.action.watch(sandbox.context, "", 300.0)
+    assert f"quorum-restore.sh on {step.host} has printed nothing" in status.alarm
+    assert "To undo it" in status.alarm
 
 
 def test_engine_shows_the_job_status_and_records_each_alarm_once(journal: Journal) -> None:

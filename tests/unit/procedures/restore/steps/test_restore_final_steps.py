@@ -20,7 +20,6 @@ from etcdtui.procedures.engine.remaining_tasks import read_tasks
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import report
 from etcdtui.procedures.restore.steps.checks import check_etcd, check_keys, final_checks, stale_watches
-from etcdtui.procedures.states import GateKind
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
 from tests.support.clusters.views import (
     NODE_NAMES,
@@ -275,12 +274,13 @@ def test_clients_must_be_restarted_after_a_restore_without_a_revision_bump() -> 
     context = FakeContextWithRevisions(etcd=decision.backup.revision + 3, safe=10_400)
     assert max(e.status.value.revision for e in context.view().endpoints if e.status.value) < 10_000
     for planned_revision in (10_000, 10):  # rollouts have written past the revision known at planning
-        gate, message = evaluate_watchers_step(replace(decision, highest_revision=planned_revision), context)
-        assert gate.kind is GateKind.CONFIRM and "10,400" in message
+        must_restart, message = evaluate_watchers_step(
+            replace(decision, highest_revision=planned_revision), context
+        )
+        assert must_restart and "10,400" in message
         assert "not raised" in message and message.startswith("etcd was first seen again at revision ")
-        assert "Kubelets" in dict(gate.facts)
     tasks = " ".join(final_checks.list_remaining_tasks(decision, cast(StepContext, context)))
-    assert "Operators: delete" in tasks
+    assert "Operators: delete" in tasks and "Kubelets: " in tasks
 
 
 def test_quorum_restore_reports_its_result_and_warns_about_reused_revisions() -> None:
@@ -294,35 +294,34 @@ def test_quorum_restore_reports_its_result_and_warns_about_reused_revisions() ->
     )
     assert decision.safety_copy in result.facts[NEXT_STEPS_FACT][-1]
     assert step.make_gate is None and "Restart clients" in result.facts[NEXT_STEPS_FACT][0]
-    gate, _ = evaluate_watchers_step(decision, context)
-    reason = dict(gate.facts)["Why"]
+    reason = stale_watches.assess_stale_watches(decision, cast(StepContext, context)).explanation
     assert "new writes may reuse old revisions" in reason and "not raised" not in reason
 
 
 def test_clients_need_no_restart_after_a_revision_bump() -> None:
     decision = replace(make_decision_for_first_node(), highest_revision=10_000)
-    gate, message = evaluate_watchers_step(
+    must_restart, message = evaluate_watchers_step(
         decision, FakeContextWithRevisions(etcd=decision.backup.revision + 1_000_000, safe=10_400)
     )
-    assert gate.kind is GateKind.NONE and stale_watches.CLIENTS_UP_TO_DATE_NOTE in message
+    assert not must_restart and stale_watches.CLIENTS_UP_TO_DATE_NOTE in message
 
 
 def test_clients_must_be_restarted_if_the_restored_revision_is_unknown() -> None:
-    gate, message = evaluate_watchers_step(
+    must_restart, message = evaluate_watchers_step(
         replace(make_decision_for_first_node(), highest_revision=10_000),
         FakeContextWithRevisions(safe=10_400),
     )
-    assert gate.kind is GateKind.CONFIRM and "unknown revision" in message
+    assert must_restart and "unknown revision" in message
 
 
 def test_quorum_restore_from_the_member_with_the_newest_data_needs_no_client_restart() -> None:
     decision = make_quorum_decision(make_quorum_survey(900, 950, 900))
-    gate, _ = evaluate_watchers_step(decision, FakeContextWithRevisions(etcd=951, safe=950))
-    assert gate.kind is GateKind.NONE
-    gate, _ = evaluate_watchers_step(
+    must_restart, _ = evaluate_watchers_step(decision, FakeContextWithRevisions(etcd=951, safe=950))
+    assert not must_restart
+    must_restart, _ = evaluate_watchers_step(
         replace(decision, highest_revision=980), FakeContextWithRevisions(etcd=951, safe=950)
     )
-    assert gate.kind is GateKind.CONFIRM
+    assert must_restart
 
 
 # -- the report
