@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 
+from etcdtui import __version__
 from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.errors import ConfigError, EtcdTuiError
@@ -77,6 +78,7 @@ class RunHeader:
     id: str = ""  # ignored when reading; the file name is authoritative
     schema: int = 1
     openshift_id: str = ""  # empty if unknown, as in all records up to 0.6.0
+    version: str = __version__  # that planned the run, also if another one has imported it
 
 
 @dataclass(frozen=True, slots=True)

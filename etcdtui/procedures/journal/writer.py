@@ -143,7 +143,6 @@ class Journal:
                     "header",
                     **msgspec.to_builtins(procedure.make_header(), enc_hook=encode_as_text),
                     **asdict(who),
-                    version=__version__,
                 )
                 _sync_directory(self.directory)
             elif existing.abandon_reason:
