@@ -10,11 +10,12 @@ from typing import Final
 import msgspec
 
 from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.procedures.backup.downloads.host_files import fetch_from_host
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.step_facts import get_safety_copy
-from etcdtui.remote.host_download import HostFileSpec, download_from_host
+from etcdtui.remote.host_download import HostFileSpec
 from etcdtui.text import format_number
 
 COLLECTED_BACKUP_FACT: Final = "backup"
@@ -84,12 +85,4 @@ def fetch_delivered_files(
         if not (directory / file.name).exists()
     ]
     if missing:
-        download_from_host(
-            context.runner(recovery.host),
-            missing,
-            directory,
-            sudo=recovery.layout.sudo,
-            progress=report.report_progress,
-            cancelled=report.cancelled,
-            clock=context.runtime.monotonic,
-        )
+        fetch_from_host(context, report, recovery.host, missing, directory, recovery.layout)

@@ -21,7 +21,7 @@ from etcdtui.model.cluster.storage.backup_inventory import (
 )
 from etcdtui.model.planning.backup_proposal import find_proposed_backup
 from etcdtui.monitoring.state_directory.verification_records import list_local_file, remove_record
-from etcdtui.procedures.backup.downloads import download
+from etcdtui.procedures.backup.downloads import host_files
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.backup.verification import verify_backup
 from etcdtui.procedures.engine.events import UserAnswer
@@ -528,7 +528,7 @@ def test_slow_download_of_a_required_backup_can_be_skipped(simulate, monkeypatch
         assert cancelled.wait(60)
         return ()
 
-    monkeypatch.setattr(download, "download_from_host", download_until_skipped)
+    monkeypatch.setattr(host_files, "download_from_host", download_until_skipped)
     etcdtui.complete(plan, user)
     assert [question.step for question in user.questions][:2] == ["take", "backup"]
     (backup,) = etcdtui.wait(30).known_backups
@@ -552,6 +552,6 @@ def test_backup_is_not_verified_after_its_failed_download_was_skipped(simulate, 
     def fail(*args, **options):
         raise EtcdTuiError("The disk is full.")
 
-    monkeypatch.setattr(download, "download_from_host", fail)
+    monkeypatch.setattr(host_files, "download_from_host", fail)
     etcdtui.complete(plan, user.answers("bring", UserAnswer(UserChoice.SKIP, "no space", "bring")))
     assert [question.step for question in user.questions][:3] == ["take", "bring", "backup"]

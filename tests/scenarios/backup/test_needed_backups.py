@@ -9,7 +9,7 @@ import pytest
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.backup.downloads import download
+from etcdtui.procedures.backup.downloads import host_files
 from etcdtui.procedures.backup.prune_plan import PruneRequest
 from etcdtui.procedures.repair.disk_steps import find_superseded_data
 from etcdtui.procedures.repair.member_plan import RepairRequest
@@ -207,7 +207,7 @@ def test_question_about_the_machine_names_the_backup_that_goes_with_it(simulate,
 
     cluster, etcdtui = simulate(delays=SHORT_DELAYS)
     take_cron_backup(cluster, NODE_2)
-    monkeypatch.setattr(download, "download_from_host", fail)
+    monkeypatch.setattr(host_files, "download_from_host", fail)
     user = User(takes_backup=False).answers("bring", UserChoice.SKIP).answers("machine old", UserChoice.STOP)
     plan = etcdtui.plan(ReplaceRequest(0xA2, exchange=True))
     # As if no other host could take it.

@@ -10,9 +10,9 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.backup.adopt import adopt_backup
+from etcdtui.procedures.backup.downloads import host_files
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.replace.steps.backup_steps import may_continue_without_backup
-from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim import host_scripts
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -65,7 +65,7 @@ def apply_write(host, key):
 
 def damage_database(monkeypatch, path):
     """Only a full read shows the damage."""
-    download = database_copies.download_from_host
+    download = host_files.download_from_host
 
     def download_damaged(runner, sources, *args, **options):
         files = download(runner, sources, *args, **options)
@@ -73,7 +73,7 @@ def damage_database(monkeypatch, path):
             files[0].path.write_bytes(files[0].path.read_bytes()[:8192].ljust(files[0].size, b"\xff"))
         return files
 
-    monkeypatch.setattr(database_copies, "download_from_host", download_damaged)
+    monkeypatch.setattr(host_files, "download_from_host", download_damaged)
 
 
 @pytest.mark.parametrize(

@@ -28,10 +28,11 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.procedures.backup import manifests, verify_on_host
 from etcdtui.procedures.backup.decision import BackupDecision, BackupPaths
+from etcdtui.procedures.backup.downloads.host_files import fetch_from_host
 from etcdtui.procedures.backup.downloads.verify_download import OUTCOME_SYMBOLS, verify_downloaded_files
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
-from etcdtui.remote.host_download import HostFileSpec, download_from_host
+from etcdtui.remote.host_download import HostFileSpec
 from etcdtui.text import format_size
 
 DOWNLOAD_RECORD_FILE = ".arrival.json"
@@ -101,16 +102,10 @@ def resolve_backup_paths(context: StepContext, decision: BackupDecision) -> Back
 def download_backup_files(context: StepContext, report: Reporter, decision: BackupDecision) -> CheckResult:
     """Download both files, hashing them in transit, and compare the digests with the host's."""
     backup = decision.require_backup(context)
-    runner = context.runner(decision.host)
     backup_paths = _choose_paths(context, backup.stamp, decision.host)
-    downloaded_files = download_from_host(
-        runner,
-        [HostFileSpec(f"{backup.directory}/{file.name}", file.size) for file in backup.files],
-        backup_paths.directory,
-        sudo=decision.layout.sudo,
-        progress=report.report_progress,
-        cancelled=report.cancelled,
-        clock=context.runtime.monotonic,
+    sources = [HostFileSpec(f"{backup.directory}/{file.name}", file.size) for file in backup.files]
+    downloaded_files = fetch_from_host(
+        context, report, decision.host, sources, backup_paths.directory, decision.layout
     )
     for file in downloaded_files:
         report.log(f"{file.path.name}  {format_size(file.size)}  sha256 {file.sha256}")

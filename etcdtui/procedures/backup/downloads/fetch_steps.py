@@ -40,6 +40,7 @@ from etcdtui.model.cluster.storage import backup_inventory
 from etcdtui.monitoring.state_directory.verification_records import remove_record
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.adopt import copy_backup_file
+from etcdtui.procedures.backup.downloads.host_files import fetch_from_host
 from etcdtui.procedures.backup.downloads.verify_download import (
     make_progress_callback,
     verify_downloaded_files,
@@ -52,7 +53,7 @@ from etcdtui.procedures.backup.verification import (
 )
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
-from etcdtui.remote.host_download import HostFileSpec, download_from_host
+from etcdtui.remote.host_download import HostFileSpec
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.base import BackupStore, DigestMismatch
 from etcdtui.stores.download import download_from_store
@@ -137,15 +138,7 @@ def _download_host_copy(
     context: StepContext, report: Reporter, decision: FetchDecision, directory: Path
 ) -> CheckResult:
     sources = [HostFileSpec(f"{file.directory}/{file.name}", file.size) for file in decision.files]
-    download_from_host(
-        context.runner(decision.host),
-        sources,
-        directory,
-        sudo=context.get_layout(decision.host).sudo,
-        progress=report.report_progress,
-        cancelled=report.cancelled,
-        clock=context.runtime.monotonic,
-    )
+    fetch_from_host(context, report, decision.host, sources, directory)
     return CheckResult(True, f"Both files are in {directory}, and their SHA-256 digests match.")
 
 

@@ -22,6 +22,7 @@ from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.verification import FileKind, SnapshotFacts
 from etcdtui.procedures.backup.adopt import copy_backup_file
+from etcdtui.procedures.backup.downloads.host_files import fetch_from_host
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.procedures.restore.chosen_backup import locate_local_backup
 from etcdtui.procedures.restore.decision import ChosenBackup, OldFile, RestoreDecision
@@ -35,7 +36,7 @@ from etcdtui.procedures.restore.surveying.databases import get_database_path
 from etcdtui.procedures.restore.transfers import describe_full_verification
 from etcdtui.remote.database_check import CheckedDatabase, CheckNotRun, check_database_on_host
 from etcdtui.remote.etcd_data import stat_file
-from etcdtui.remote.host_download import HostFileSpec, download_from_host
+from etcdtui.remote.host_download import HostFileSpec
 from etcdtui.remote.runner import CommandResult
 from etcdtui.shell import load_script
 from etcdtui.text import format_number
@@ -212,15 +213,8 @@ def _download_and_convert(
         raise NotFound(f"{file.path} on {file.host} is gone.")
     ensure_private_directory(target.parent)
     download_directory = locate_download(target, download_name)
-    (downloaded,) = download_from_host(
-        runner,
-        [HostFileSpec(file.path, size_and_mtime[0])],
-        download_directory,
-        sudo=sudo,
-        progress=report.report_progress,
-        cancelled=report.cancelled,
-        clock=context.runtime.monotonic,
-    )
+    source = HostFileSpec(file.path, size_and_mtime[0])
+    (downloaded,) = fetch_from_host(context, report, file.host, [source], download_directory)
     try:
         return convert(downloaded.path, target)
     finally:

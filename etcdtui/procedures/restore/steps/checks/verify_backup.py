@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 
 from etcdtui.advice_text import Advice, encode_as_text
-from etcdtui.errors import NotFound, UnexpectedOutput
+from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, get_hint_style
@@ -24,6 +24,7 @@ from etcdtui.model.planning.risks import AcceptableRisk
 from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.backup.damaged_copies import invalidate_host_copy, move_changed_files_aside
 from etcdtui.procedures.backup.downloads.fetch_steps import download_store_copy
+from etcdtui.procedures.backup.downloads.host_files import fetch_from_host
 from etcdtui.procedures.backup.downloads.verify_download import make_progress_callback
 from etcdtui.procedures.backup.verification import (
     BackupVerification,
@@ -60,7 +61,7 @@ from etcdtui.procedures.restore.steps.database_copies import (
     require_api_server_keys,
 )
 from etcdtui.procedures.states import GateKind, StepState
-from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
+from etcdtui.remote.host_download import HostFileSpec
 from etcdtui.stores.base import DigestMismatch
 from etcdtui.text import format_number
 
@@ -287,44 +288,23 @@ def _describe_files(result: BackupVerification) -> tuple[ManifestFile, ...]:
 
 def _download_backup(context: StepContext, report: Reporter, backup: ChosenBackup, directory: Path) -> str:
     """Return what is wrong with the files in their location, or "" once they are in ``directory``."""
-    if backup.source and backup.is_verified:
-        move_changed_files_aside(directory, backup.files, report)
-    if backup.host:
-        return _download_from_host(context, report, backup, directory)
-    if backup.store_copy is None:
-        return ""
     from etcdtui.stores.encryption import CannotDecrypt, WrongIdentity
 
+    if backup.source and backup.is_verified:
+        move_changed_files_aside(directory, backup.files, report)
     try:
-        download_store_copy(context, report, backup.store_copy)
+        if backup.host:
+            files = [
+                HostFileSpec(f"{backup.directory}/{file.name}", file.size, file.sha256 or None)
+                for file in backup.files
+            ]
+            fetch_from_host(context, report, backup.host, files, directory)
+        elif backup.store_copy:
+            download_store_copy(context, report, backup.store_copy)
     except WrongIdentity:
         raise
     except (CannotDecrypt, DigestMismatch) as error:
         return error.message
-    return ""
-
-
-def _download_from_host(context: StepContext, report: Reporter, backup: ChosenBackup, directory: Path) -> str:
-    runner, sudo = context.runner(backup.host), context.get_layout(backup.host).sudo
-    files = [
-        HostFileSpec(f"{backup.directory}/{file.name}", file.size, file.sha256 or None)
-        for file in backup.files
-    ]
-    try:
-        download_from_host(
-            runner,
-            files,
-            directory,
-            sudo=sudo,
-            progress=report.report_progress,
-            cancelled=report.cancelled,
-            clock=context.runtime.monotonic,
-        )
-    except UnexpectedOutput:
-        for file in files:  # the transfer may be at fault instead
-            if file.sha256 and compute_digest_on_host(runner, sudo, file.path) != file.sha256:
-                return f"{file.path} on {backup.host} has changed since it was verified."
-        raise
     return ""
 
 
