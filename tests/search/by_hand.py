@@ -19,7 +19,6 @@ from tests.sim.files import DATA, MANIFESTS
 from tests.sim.hosts import Host
 from tests.sim.machine_config import MASTER_POOL
 from tests.sim.machines import build_machine
-from tests.sim.operators import FIRST_REVISION
 
 HUNG_WAIT_SECONDS = 120.0
 BOOTSTRAP_HOST, STRANGE_HOST = 0, 90  # numbers of hosts that have a member, but do not exist
@@ -120,36 +119,6 @@ def find_free_number(cluster):
     return next(number for number in itertools.count(1) if cluster.naming.name_node(number) not in names)
 
 
-def add_missing_members(world):
-    """Without an operator, etcdtui has no plan for a host whose member is already removed."""
-    cluster = world.cluster
-    spare_hosts = list_hosts_without_member(cluster)
-    missing_count = max(0, world.size - len(cluster.state.members))
-    for host in spare_hosts[:missing_count]:
-        if not host.is_on or host.data:
-            cluster.delete_object(NODES, host.name)
-            cluster.build_host(host.number)
-    quorum = cluster.etcd.quorum
-    for host in quorum.hosts:
-        if host.pods["etcd"].manifest.restore and not missing_count:
-            host.install("etcd", FIRST_REVISION)
-    for member in quorum.state.members:
-        if member.learner and member.id in quorum.connected_ids:
-            quorum.promote_member(member.id)
-    if missing_count and not list_failed_members(cluster):
-        quorum.add_member(cluster.etcd.make_member_id(), spare_hosts[0].peer_url, learner=True)
-    start_added_members(cluster)
-
-
-def start_added_members(cluster):
-    """Without an operator, people install a new member's pods."""
-    peer_urls = {member.peer_urls[0] for member in list_failed_members(cluster) if not member.started}
-    for host in truth.list_live_hosts(cluster):
-        for pod, path in MANIFESTS.items():
-            if host.peer_url in peer_urls and path not in host.files:
-                host.install(pod, FIRST_REVISION)
-
-
 def free_database_space(cluster):
     cluster.set_database_size(live=cluster.state.live_bytes)
     cluster.etcd.quorum.commit(alarms=())
@@ -173,7 +142,7 @@ def do_manual_task(world, run, step_key):
     cluster = world.cluster
     if run.procedure.kind == "repair":
         free_disk_space(cluster.hosts[run.procedure.decision.host])
-    elif run.procedure.kind == "replace" and cluster.has_operator:
+    elif run.procedure.kind == "replace":
         _do_replacement_task(world, run, step_key)
     elif cluster.state is None:
         return
@@ -182,8 +151,6 @@ def do_manual_task(world, run, step_key):
             if host.etcd.data.member_id == run.request.member_id:
                 host.power_off()
                 world.call_later(120, lambda host=host: power_on(world, host))
-    elif not cluster.has_operator:
-        start_added_members(cluster)
 
 
 def follow_registration_hint(world, run, message):

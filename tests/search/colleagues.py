@@ -34,7 +34,7 @@ def can_restore_by_hand(world):
     is_busy = any(job.state == "running" for host in cluster.hosts.values() for job in host.jobs.values())
     manifests = (host.files.get(MANIFESTS["etcd"]) for host in cluster.hosts.values())
     is_restored = any(manifest and manifest.restore for manifest in manifests)
-    return cluster.has_operator and not is_busy and not is_restored and bool(_list_backup_files(world))
+    return not is_busy and not is_restored and bool(_list_backup_files(world))
 
 
 def restore_by_hand(world, host):
@@ -66,7 +66,7 @@ def start_second_etcdtui(world):
 
 def _work_with_second_etcdtui(world):
     cluster = world.cluster
-    options = {"api": cluster.has_operator, "intervals": world.intervals}
+    options = {"intervals": world.intervals}
     program = Etcdtui(
         cluster, world.directory / f"colleague-{world.event_count}", link_interval=120, **options
     )

@@ -411,7 +411,7 @@ def _take_locks_during_outage(world):
 
 
 def _has_api(world):
-    return world.cluster.has_operator and world.cluster.state and world.cluster.api.is_up
+    return world.cluster.state and world.cluster.api.is_up
 
 
 def _can_write(world):

@@ -131,8 +131,6 @@ def _draw_user(chance, case):
     user = User(*(draw_weighted(chance, weights) for weights in (_LOGINS, _BACKUPS, _SAVED_STATES, _FAULTS)))
     if case.transport == "api" and user.login is not Login.NEW_TOKEN:  # nothing could stand in for it
         user = replace(user, login=Login.TOKEN)
-    if not STARTS[case.start].cluster.get("has_operator", True):
-        user = replace(user, login=Login.NONE)
     return replace(user, backups=Backups.OWN) if case.start.startswith(_NEED_OWN_BACKUPS) else user
 
 

@@ -43,6 +43,6 @@ def _find_debug_pod(world, run):
 
 def _find_disabled_guard(world, run):
     cluster = world.cluster
-    if not (cluster.has_operator and cluster.state and cluster.is_guard_off) or world.has_foreign_override:
+    if not (cluster.state and cluster.is_guard_off) or world.has_foreign_override:
         return ""
     return "" if world.etcdtui.operations.list_guard_reminders() else "the quorum guard off"

@@ -15,7 +15,7 @@ from tests.sim.nodes import find_not_ready_time
 def check_old_objects(world, run):
     """One finished plan must be enough, unless something has happened to the members meanwhile."""
     cluster = world.cluster
-    if run.procedure.kind != "replace" or not cluster.has_operator or world.is_disturbed:
+    if run.procedure.kind != "replace" or world.is_disturbed:
         return
     if len(cluster.state.voters) != world.size:
         raise Violation(Property.DONE_IS_TRUE, "replace ended as done with another number of voters")

@@ -259,7 +259,7 @@ class OutageReferee:
 
     def _read_brakes(self):
         cluster, state = self._cluster, self._cluster.state
-        if state is None or not cluster.has_operator:
+        if state is None:
             return _Brakes()
         return _Brakes(
             True,

@@ -89,12 +89,7 @@ def _require_correct_refusal(world):
     has_login = world.user.login is not Login.NONE and cluster.api.find_error() is None
     if not truth.list_live_hosts(cluster) and Refusal.NO_HOST in codes:
         refusal = CorrectRefusal.NO_HOST
-    elif (
-        cluster.api.is_up
-        and cluster.has_operator
-        and not (has_login or offers_api(cluster))
-        and Refusal.NO_API in codes
-    ):
+    elif cluster.api.is_up and not (has_login or offers_api(cluster)) and Refusal.NO_API in codes:
         refusal = CorrectRefusal.NO_LOGIN
     else:
         obstacle = max(world.obstacles, key=world.obstacles.count, default="no step is possible")
@@ -134,11 +129,7 @@ def _treat_until_healthy(world):
 def _explain_remaining_fault(world):
     cluster = world.cluster
     fault = truth.explain_ill_health(cluster, world.size)
-    if (
-        fault
-        or not cluster.has_operator
-        or all(run.procedure.kind != "replace" for run in world.runs.values())
-    ):
+    if fault or all(run.procedure.kind != "replace" for run in world.runs.values()):
         return fault
     return next(iter(list_object_faults(cluster)), "")
 
@@ -263,14 +254,8 @@ def _treat_cluster(world):
         world.log("by hand: free space, as the manual describes for a cluster with a failed member")
         world.is_finished_by_hand = True
         by_hand.free_database_space(cluster)
-    elif cluster.has_operator:
-        return _follow_advice(world)
-    elif cluster.api.is_up and _is_half_done(world):
-        world.log("by hand: add the missing members")
-        world.is_finished_by_hand = True
-        with suppress(EtcdError):
-            by_hand.add_missing_members(world)
-    return False
+        return False
+    return _follow_advice(world)
 
 
 def _is_undo_offered(world):
@@ -409,12 +394,6 @@ def _list_stopped_ids(cluster):
     return [h.data.member_id for h in hosts if h.data and not h.data.damage and not h.is_etcd_working]
 
 
-def _is_half_done(world):
-    """Return whether members or pods are missing. A voter that has failed is for etcdtui to replace."""
-    cluster = world.cluster
-    return len(cluster.state.voters) < world.size or not by_hand.list_failed_members(cluster)
-
-
 def _has_usable_data(world):
     cluster = world.cluster
     hosts = truth.list_live_hosts(cluster)
@@ -429,7 +408,7 @@ def _has_usable_data(world):
 
 def _enable_guard(world):
     cluster = world.cluster
-    if world.has_foreign_override or not cluster.has_operator:
+    if world.has_foreign_override:
         return
     for _ in range(3):
         if not truth.read_facts(cluster).is_guard_off:

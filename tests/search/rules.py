@@ -86,7 +86,7 @@ def classify_change(cluster, words, before):
             return Change(Effect.RESTORE, host)
         case (_, "etcdctl", "member", "remove", member_id):
             return Change(Effect.REMOVE_MEMBER, before.voters.get(member_id, ""))
-        case (_, "etcdctl", "member", "add" | "promote", *_):
+        case (_, "etcdctl", "member", "promote", *_):
             return Change(Effect.ADD_MEMBER)
         case (_, "etcdctl", "alarm", "disarm"):
             return Change(Effect.DISARM)

@@ -42,7 +42,6 @@ def _back_up_and_prune(world, directory):
     program = Etcdtui(
         world.cluster,
         directory,
-        api=world.cluster.has_operator,
         intervals=world.intervals,
         link_interval=120,
         stores=stores,

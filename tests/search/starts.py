@@ -69,8 +69,7 @@ def write_keys(world):
 
 def back_up(world):
     world.cluster.put(truth.KEY_A)
-    if world.cluster.has_operator:
-        Attendant(world, world.plan(BackupRequest())).attend()
+    Attendant(world, world.plan(BackupRequest())).attend()
     world.cluster.put(truth.KEY_B)
 
 
@@ -584,9 +583,6 @@ STARTS = {
         _replace_after_restore, 1, restore_without_newest_hosts, sizes=(3,), cluster={"machines": "set"}
     ),
     "replace-surplus": Start(_add_surplus_member, 3),
-    "replace-plain-etcd": _over_ssh(
-        _replace("wal"), 4, releases=RELEASES[:1], cluster={"has_operator": False}
-    ),
     "restore-working": _over_ssh(_restore, 2),
     "restore-outage": _over_ssh(partial(_lose_quorum, RestoreRequest), 7),
     "restore-again": _over_ssh(_restore_again, 1, restore_backup),

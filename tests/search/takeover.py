@@ -38,7 +38,6 @@ CASES = (
     "replace-machine,4.19,3,ssh,resume,6,open-rollout",
     "replace-machine,4.14,3,ssh,resume,1,strict-guard",
     "replace-metal-same,4.19,3,ssh,resume,1",
-    "replace-plain-etcd,4.16,3,ssh,resume,1",
 )
 MOMENTS = ("before", "during", "after")  # the step's action
 OUTCOMES = ("taken over", "not begun", "lost the only backup", "not needed", "failed")
@@ -123,7 +122,7 @@ def _is_on_a_host(cluster, file_name):
 
 
 def _start_colleague(world, name):
-    options = {"api": world.cluster.has_operator, "intervals": world.intervals, "link_interval": 120.0}
+    options = {"intervals": world.intervals, "link_interval": 120.0}
     return Etcdtui(world.cluster, world.directory / name, **options)
 
 

@@ -11,7 +11,7 @@ from etcdtui.model.obstacles import update_race
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.model.planning.outage import Outage
 from etcdtui.procedures.engine.procedure import Gate
-from etcdtui.procedures.replace import conditions, outage, quorum_watch, replace_plan, survey
+from etcdtui.procedures.replace import conditions, outage, quorum_watch, survey
 from etcdtui.procedures.replace.steps import pool_steps
 from etcdtui.procedures.states import GateKind
 from tests.search.case import Case, parse_case
@@ -168,11 +168,9 @@ def test_routine_work_explains_no_outage(trials, monkeypatch, case, module, name
 
 
 def test_search_finds_the_outage_of_a_replacement_with_the_guard_off_within_50_runs(trials, monkeypatch):
-    """That is the order of release 0.8.0, whose plans announced nothing."""
     monkeypatch.setattr(survey, "_is_guard_in_the_way", lambda etcd, inventory: True)
     for module in (outage, conditions):
         monkeypatch.setattr(module, "forecast_deletion", lambda *args, **options: None)
-    monkeypatch.setattr(replace_plan, "get_planned_outage", lambda replacement: None)
     signatures = (trials.run(draw_case(seed)).signature for seed in range(50))
     assert next(filter(None, signatures), "") == (
         f"{Property.ANNOUNCED_OUTAGE}: replace lost quorum to a rollout without announcing it"

@@ -57,10 +57,6 @@ FOUND_BUGS = {
     "failing-installer",
     "undo beside damaged data that is newer": "restore-survivor,4.16,3,ssh,undo,8810700,"
     "login=new-token,backups=on-host,lagging,garbled,script-fails:0:562:decision:running:0",
-    "unstarted member with a stopped kubelet": "replace-plain-etcd,4.16,3,ssh,abandon,8811114,"
-    "login=none,backups=in-store,saved=outdated,faults=lasting,any-fault,skips,"
-    "fault-kubelet:3:0:planning:running:0,disk-space-freed:0:103:command:away:200,"
-    "host-reboots:1:310:question:left:20",
     "only backup on an unsearched host": "replace-metal-same,4.19,3,api,resume,8450188,"
     "backups=on-host,faults=lasting,any-fault,failing-installer,clock-drifts:1:0:planning:running:0",
     "only backup on a half-replaced host": "replace-half-metal,4.22,3,api,resume,8700010,"
@@ -220,8 +216,6 @@ FOUND_WITH_USERS = {
     "replacement beside a kubelet without its certificate": "csrs,4.16,5,ssh,abandon,23003398,"
     "login=new-token,backups=in-store,saved=none,faults=lasting,clock-drifts:2:0:planning:running:0,"
     "voter-removed:0:210:planning:paused:0",
-    "full disk without an operator": "replace-plain-etcd,4.16,3,ssh,abandon,8451056,login=none,"
-    "saved=none,faults=lasting,fault-disk-full:3:0:planning:running:0",
     "saved ID of another cluster": "enter-lost,4.16,5,ssh,resume,8451522,backups=in-store,"
     "saved=outdated,faults=lasting,kubeconfig=other",
     "quorum guard that another machine's restore left off": "replace-restored-set,4.19,3,ssh,resume,821759,"
@@ -246,8 +240,6 @@ FOUND_WITH_USERS = {
     "API manifests that an abandoned undo left aside": "undo-half-done,4.16,3,ssh,resume,20500601,"
     "login=dead-balancer,saved=outdated,faults=lasting,left-during-job,clock-drifts:1:0:planning:running:0,"
     "other-data-copied:0:stop-etcd:before:running:0",
-    "stopped kubelet of a member that never started": "replace-plain-etcd,4.16,3,ssh,resume,20200455,"
-    "login=none,backups=in-store,saved=outdated,faults=lasting,fault-kubelet:3:0:planning:running:0",
     "newest backup with a copy that a restore found damaged": "restore-again,4.19,3,ssh,resume,20201263,"
     "login=dead-balancer,faults=lasting,update=minor,learner,booted,two-backups,slow-link,"
     "fault-disk-full:2:0:planning:running:0,host-off:2:20:before:left:200,"
@@ -262,8 +254,6 @@ FOUND_WITH_USERS = {
     "worker-waits:0:715:decision:paused:0",
     "restore pod that keeps crashing": "restore-quorum,4.19,3,ssh,undo,10920015,login=dead-balancer,"
     "saved=none,faults=lasting,leaves=unattended,at=958,hours=72,returns=colleague,lagging,booted,no-backup",
-    "full disk of a host without a member": "replace-plain-etcd,4.16,5,ssh,resume,10830663,login=none,"
-    "backups=on-host,faults=lasting,slow-learner,skips,fault-disk-full:3:0:planning:running:0",
     "old cluster returns during an undo": "undo-outage,4.19,5,ssh,undo,20401081,backups=in-store,saved=none,"
     "faults=lasting,hosts-return,repaired-by-hand:0:404:change:running:0",
     "old member beside an interrupted restore, without SSH": "enter-outage,4.19,3,ssh,undo,20400964,"

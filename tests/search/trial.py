@@ -117,7 +117,7 @@ class Trials:
         shutil.rmtree(self._state, ignore_errors=True)
         self._state.mkdir(parents=True)
         cluster = SimulatedCluster(**cluster_options)
-        if has_pool and cluster.has_operator:
+        if has_pool:
             cluster.machine_config.create_pool()
         with self._guard(World(cluster, self._state, seed=0)) as world:
             world.start_etcdtui()

@@ -46,7 +46,7 @@ class Facts:
 
 def read_facts(cluster):
     state, hosts = cluster.state, cluster.hosts.values()
-    has_objects = state is not None and cluster.has_operator
+    has_objects = state is not None
     serving = list_serving_hosts(cluster)
     voters = {member.hex_id: member.name for member in state.voters} if state else {}
     member_ids = {member.id for member in cluster.last_agreed_state.members}
@@ -113,8 +113,6 @@ def is_rollout_open(cluster):
 
 def is_restart_ahead(cluster):
     """Return whether a member is being restarted, or an operator can go on to do so."""
-    if not cluster.has_operator:
-        return False
     if any(
         is_restarting(cluster, name) or cluster.machine_config.is_rebooting(host)
         for name, host in cluster.hosts.items()

@@ -104,6 +104,6 @@ def _save_outdated_inventory(world):
         # Replacements keep the ID of etcd's cluster, and a restore changes it.
         MemberList(state.cluster_id + world.random.choice((0, 0x1000)), members),
         cluster.now - 100 * DAY,
-        openshift_id=OPENSHIFT_ID if cluster.has_operator else "",
+        openshift_id=OPENSHIFT_ID,
     )
     save_inventory(get_inventory_path(world.directory, "prod"), inventory)

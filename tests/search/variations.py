@@ -39,7 +39,7 @@ def vary_case(case):
         return replace(
             case, traits=(*case.traits, Trait.OPEN_ROLLOUT), occurrences=(update, *case.occurrences)
         )
-    if not case.start.startswith(("replace", "exchange")) or not start.cluster.get("has_operator", True):
+    if not case.start.startswith(("replace", "exchange")):
         return case
     machines = start.cluster.get("machines", "api")
     is_scripted = case.start.startswith("replace-half")  # with the usual names and Machines
@@ -81,7 +81,7 @@ def _draw_past(case):
     if Trait.RESTARTING_MEMBER in case.traits:
         past = replace(past, uptime=chance.choice(_UPTIMES))
     share = RELIED_ON_UPDATE_SHARE if case.start == "maintenance" else UPDATE_SHARE
-    if STARTS[case.start].cluster.get("has_operator", True) and chance.random() < share:
+    if chance.random() < share:
         past = replace(past, update=chance.choice((Update.PATCH, Update.MINOR)))
     return replace(case, past=past)
 

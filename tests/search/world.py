@@ -111,7 +111,7 @@ class World:
             self.etcdtui.kill()
         self._program_options = {"prunes": prunes, "has_store": has_store}
         options = {
-            "api": self.cluster.has_operator and self.user.login is not Login.NONE,
+            "api": self.user.login is not Login.NONE,
             "intervals": self.intervals,
             "link_interval": LINK_INTERVAL,
         }

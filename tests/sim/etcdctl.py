@@ -94,10 +94,6 @@ def _change(shell, host, quorum, words, flags):
         case ["member", "remove", member_id]:
             quorum.remove_member(int(member_id, 16))
             return f"Member {member_id} removed from cluster {state.cluster_id:x}"
-        case ["member", "add", _]:
-            member_id = shell.cluster.etcd.make_member_id()
-            quorum.add_member(member_id, flags["peer-urls"], learner="learner" in flags)
-            return f"Member {member_id:x} added to cluster {state.cluster_id:x}"
         case ["member", "promote", member_id]:
             quorum.promote_member(int(member_id, 16))
             return f"Member {member_id} promoted in cluster {state.cluster_id:x}"

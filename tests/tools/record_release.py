@@ -39,7 +39,7 @@ STARTS_BY_SETTING = {
     "replace-machine replace-metal-same exchange-set repair-process repair-certificate repair-host "
     "defragment nospace backup backup-download backup-upload backup-fetch prune leadership maintenance "
     "leftovers csrs guard",
-    "4.16,3,ssh": "restore-outage restore-survivor replace-plain-etcd",
+    "4.16,3,ssh": "restore-outage restore-survivor",
     "4.19,3,api": "replace-crashing",
 }
 

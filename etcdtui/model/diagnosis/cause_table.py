@@ -200,8 +200,7 @@ class Cause(PublicCode):
         "api-stale",
         "an API server's cache does not match etcd's data",
         RecommendedAction.REPAIR,
-        "Restart the API servers one at a time, then all their clients. If an undo by an earlier version "
-        "caused this, restore the fresh backup that the undone restore took instead",
+        "Restart the API servers one at a time, then all their clients",
         can_return=CanReturn.WITH_ITS_DATA,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,

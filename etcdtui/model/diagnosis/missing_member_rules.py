@@ -16,6 +16,7 @@ from etcdtui.model.cluster.operators.open_items import (
     format_redeployment_command,
     is_rollout_due,
 )
+from etcdtui.model.cluster.operators.operator_presence import find_lack_of_operator
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds, list_condition_rows
 from etcdtui.model.cluster.operators.quorum_guard import (
     GUARD_OFF_COMMAND,
@@ -94,7 +95,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         )
     if not health.quorum.has_majority and (view.pasted is None or health.level is HealthLevel.NO_QUORUM):
         return Diagnosis(Cause.NO_QUORUM, "none can be added without quorum")
-    if reason := _find_lack_of_operator(view, health):
+    if reason := find_lack_of_operator(view, health):
         addition = Diagnosis(Cause.NO_MEMBER, reason, command="etcdctl member add --learner")
         return _diagnose_full_disk(view, node, name) or addition
     if unknowns := list_unknown(platform.etcd_operator, platform.nodes, platform.machines):
@@ -151,17 +152,6 @@ def describe_etcd_error(view: ClusterView, node: ClusterNode) -> str:
     if pod is None or pod.is_ready or not pod.etcd_error:
         return ""
     return f"its etcd last exited with “{sanitize(pod.etcd_error, 200)}”"
-
-
-def _find_lack_of_operator(view: ClusterView, health: ClusterHealth) -> str:
-    """Return what shows that no etcd operator adds the members, or "" if one may."""
-    if view.api_configured:
-        return "the cluster has no etcd operator" if view.platform.has_etcd_operator is False else ""
-    # OpenShift's etcd operator installs the backup script on the host of every member.
-    hosts = [view.observe_host_files(row.host) for row in health.members if row.host and row.is_voting]
-    if hosts and not any(isinstance(facts, Unknown) or facts.has_backup_script for facts in hosts):
-        return "no host shows a sign of an etcd operator"
-    return ""
 
 
 def diagnose_missing_pod(view: ClusterView, node: ClusterNode) -> Diagnosis | None:

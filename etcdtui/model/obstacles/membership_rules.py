@@ -13,26 +13,22 @@ from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_advice import advise_on_connection
-from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState
 from etcdtui.model.cluster.quorum import Quorum, check_member_removal, compute_quorum
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
-from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
+from etcdtui.model.obstacles.obstacle import Obstacle
 from etcdtui.model.obstacles.quorum_rules import NO_QUORUM_REASON
 from etcdtui.model.obstacles.situation import Situation, join_labels, list_ids
 from etcdtui.model.obstacles.votes import describe_states, is_failed_voter
-from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import format_duration, join_with_and
 
 MAX_VIEW_AGE_SECONDS = 5.0  # an older view is too stale for a change of the member list
 # etcd does not count a reconnected member for this long (HealthInterval). There is one sample per second.
 RECONNECT_SETTLE_SECONDS = 5
-# In each minor release, older versions of etcd refuse to add a member while any peer is disconnected.
-MIN_3_5_VERSION_FOR_DEGRADED_ADD = (3, 5, 30)
-MIN_3_6_VERSION_FOR_DEGRADED_ADD = (3, 6, 11)
+JOINT_REMOVAL_REASON = "the etcd operator adds no member while a failed one is listed"
 
 
 def require_write_mode(situation: Situation) -> Iterator[Obstacle]:
@@ -71,20 +67,11 @@ def _describe_removal_order(view: ClusterView, row: MemberHealth, earlier: tuple
     if is_surplus_member(view, first_row.member):
         return f"one at a time. {name} follows once {first} is removed"
     if is_failed_voter(row) and is_failed_voter(first_row):
-        blocker = find_addition_blocker(view)
-        if blocker:
-            failed_names = join_with_and(
-                [earlier_row.member.label for earlier_row in earlier if is_failed_voter(earlier_row)]
-            )
-            return (
-                f"{name} is removed right after {failed_names} in the same procedure, "
-                f"because {blocker} adds no member while a failed one is listed"
-            )
-        if view.api_configured and isinstance(view.last_platform.has_etcd_operator, Unknown):
-            return (
-                f"one at a time. {name} follows {first}. Whether both are removed first depends on the API, "
-                "which has not responded yet"
-            )
+        failed_names = join_with_and([other.member.label for other in earlier if is_failed_voter(other)])
+        return (
+            f"{name} is removed right after {failed_names} in the same procedure, "
+            f"because {JOINT_REMOVAL_REASON}"
+        )
     return f"one at a time. {name} follows once {first} is replaced"
 
 
@@ -174,67 +161,6 @@ def require_settled_connections(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle(
             Refusal.QUORUM_AT_RISK, f"{returned}, so etcd would refuse", "Try again in a few seconds."
         )
-
-
-def require_quorum_with_new_voter(situation: Situation) -> Iterator[Obstacle]:
-    quorum = _count_votes(situation.health)
-    if not Quorum(quorum.voters + 1, quorum.healthy).has_majority:
-        yield Obstacle(
-            Refusal.QUORUM_AT_RISK,
-            "the cluster would stop until the new member votes",
-            "Add it as a learner instead.",
-        )
-
-
-def require_etcd_to_accept_member(situation: Situation) -> Iterator[Obstacle]:
-    health = situation.health
-    reconnected, quorum = _list_recently_reconnected(health), _count_votes(health)
-    disconnected = [
-        row for row in health.members if not row.is_voting and row.state is not MemberState.LEARNER
-    ]
-    connected_count = quorum.healthy - len(reconnected)
-    required_count = (quorum.voters + 1) // 2 + 1  # a majority of the voters plus the new member
-    if (disconnected or reconnected) and (old_etcd := _describe_etcd_that_needs_all_peers(health)):
-        reason = (
-            f"{old_etcd} adds no member until {join_labels([*disconnected, *reconnected])} has "
-            f"been connected for {RECONNECT_SETTLE_SECONDS} s"
-        )
-    elif connected_count < required_count:
-        reason = (
-            f"etcd counts the new member as down ({connected_count} members have been connected for "
-            f"{RECONNECT_SETTLE_SECONDS} s, {required_count} needed)"
-        )
-    else:
-        return
-    is_unknown = bool(disconnected) and all(row.state is MemberState.UNKNOWN for row in disconnected)
-    kind = ObstacleKind.UNKNOWN if is_unknown else ObstacleKind.FAULT
-    hint = "Try again in a few seconds."
-    if disconnected and not is_unknown:
-        hint = f"Repair or remove {join_labels(disconnected)} first."
-    yield Obstacle(Refusal.QUORUM_AT_RISK, reason, hint, list_ids(disconnected), kind)
-
-
-def find_addition_blocker(view: ClusterView, *, operator: bool | None = None) -> str:
-    """Return what refuses to add members while a failed one is listed: the etcd operator, an old etcd, or "".
-
-    ``operator`` says whether the cluster has an etcd operator. By default this is taken from the view.
-    """
-    if operator is None:
-        operator = view.last_platform.has_etcd_operator is True
-    if operator:
-        return "the etcd operator"
-    return _describe_etcd_that_needs_all_peers(assess_cluster_health(view))
-
-
-def _describe_etcd_that_needs_all_peers(health: ClusterHealth) -> str:
-    """Return "etcd" with its version if it adds no member while a peer is disconnected, or else ""."""
-    versions = (row.status.version for row in health.members if row.status)
-    known = [(number, version) for version in versions if (number := parse_version(version))]
-    if not known:
-        return "etcd before 3.5.30 and 3.6.11"
-    number, version = min(known)
-    minimum = MIN_3_5_VERSION_FOR_DEGRADED_ADD if number[:2] == (3, 5) else MIN_3_6_VERSION_FOR_DEGRADED_ADD
-    return "" if number >= minimum else f"etcd {version}"
 
 
 def _count_votes(health: ClusterHealth) -> Quorum:

@@ -44,8 +44,6 @@ class Action(Enum):
     COMMIT_TO_EXCHANGE = auto()  # in addition, before its first change and before the old member leaves
     ROLL_OUT = auto()  # a step of a replacement, after which the members restart in turn
     AWAIT_OPERATOR = auto()  # anything else that prepares a node for its member
-    ADD_LEARNER = auto()  # without an operator
-    ADD_VOTER = auto()
     RESTORE = auto()  # on the recovery host
     REJOIN = auto()  # on the other hosts of a restore
 

@@ -10,7 +10,11 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.control_plane_size import count_node_members, decide_size
 from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api
+from etcdtui.model.cluster.operators.operator_presence import (
+    MANUAL_REPLACEMENT_ADVICE,
+    advise_on_missing_api,
+    find_lack_of_operator,
+)
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
@@ -43,6 +47,12 @@ def require_etcd_operator(situation: Situation) -> Iterator[Obstacle]:
             "Add the new member by hand", "etcdctl member add --learner NAME --peer-urls=URL"
         )
         yield Obstacle(Refusal.NO_REPAIR, "that requires OpenShift's etcd operator", hint)
+
+
+def refuse_without_operator(situation: Situation) -> Iterator[Obstacle]:
+    """The plan itself reads the operator's resource, and refuses if that fails."""
+    if reason := find_lack_of_operator(situation.view, situation.health):
+        yield Obstacle(Refusal.MANAGED_ELSEWHERE, reason, MANUAL_REPLACEMENT_ADVICE)
 
 
 def require_no_other_exchange(situation: Situation) -> Iterator[Obstacle]:

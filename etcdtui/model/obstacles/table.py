@@ -46,11 +46,9 @@ from etcdtui.model.obstacles.member_rules import (
 )
 from etcdtui.model.obstacles.membership_rules import (
     require_earlier_marks_removed,
-    require_etcd_to_accept_member,
     require_fresh_quorum,
     require_learner_promoted_first,
     require_quorum_after_removal,
-    require_quorum_with_new_voter,
     require_settled_connections,
     require_surplus_removed_first,
     require_write_mode,
@@ -110,6 +108,7 @@ from etcdtui.model.obstacles.space_rules import (
     warn_of_nospace_for_debug_pods,
 )
 from etcdtui.model.obstacles.successor_rules import (
+    refuse_without_operator,
     require_complete_control_plane,
     require_etcd_operator,
     require_minimum_without_target,
@@ -134,7 +133,6 @@ _REMOVAL_FROM_LIST = (
     require_settled_connections,
 )
 _REMOVAL = (
-    require_no_external_manager,
     *_REMOVAL_FROM_LIST,
     require_failed_target,
     require_own_host_reachable_or_down,
@@ -254,8 +252,10 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.CLEAN_UP_HOST: (require_host_reachable_or_down,),
     Action.RETIRE: (require_minimum_without_target,),
     # Removing a member that has failed costs no vote, and can only lower the number that is needed.
-    Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
+    Action.REMOVE: (require_no_external_manager, *_REMOVAL, warn_of_nospace_for_debug_pods),
     Action.REPLACE: (
+        require_no_external_manager,
+        refuse_without_operator,
         *_REMOVAL,
         warn_of_alarms_for_operator,
         warn_of_unrestartable_peers,
@@ -274,21 +274,6 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.COMMIT_TO_EXCHANGE: (accept_rollout_before_exchange,),
     Action.ROLL_OUT: (require_known_members, require_voting_peers, *_ROLLOUT_RISKS),
     Action.AWAIT_OPERATOR: (require_healthy_peers,),
-    Action.ADD_LEARNER: (
-        require_write_mode,
-        require_fresh_quorum,
-        require_quorum,
-        require_no_learner,
-        require_etcd_to_accept_member,
-    ),
-    Action.ADD_VOTER: (
-        require_write_mode,
-        require_fresh_quorum,
-        require_quorum,
-        require_quorum_with_new_voter,
-        require_voting_members,
-        require_etcd_to_accept_member,
-    ),
     Action.RESTORE: (
         require_no_manifest_copy,
         require_controllable_pods,

@@ -15,13 +15,13 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.model.cluster.quorum import check_member_removal, compute_quorum, describe_quorum_after_removal
+from etcdtui.model.cluster.quorum import check_member_removal, describe_quorum_after_removal
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
-from etcdtui.model.obstacles.membership_rules import find_addition_blocker
-from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind, RemovalFacts, find_blocker
-from etcdtui.model.obstacles.table import WHOLE_CLUSTER, list_obstacles
+from etcdtui.model.obstacles.membership_rules import JOINT_REMOVAL_REASON
+from etcdtui.model.obstacles.obstacle import Action, Obstacle, RemovalFacts, find_blocker
+from etcdtui.model.obstacles.table import list_obstacles
 from etcdtui.model.obstacles.votes import is_failed_voter
 from etcdtui.text import join_with_and
 
@@ -77,27 +77,6 @@ def _list_members_and_votes(view: ClusterView) -> tuple[list[Member], list[int]]
     return [row.member for row in rows], [row.member.id for row in rows if row.is_voting]
 
 
-def check_member_addition(
-    view: ClusterView, *, learner: bool = True, now: float | None = None
-) -> CheckResult:
-    """Check whether another member can be added now."""
-    quorum = compute_quorum(*_list_members_and_votes(view))
-    voter_count = quorum.voters + (0 if learner else 1)
-    kind = "learner" if learner else "voting member"
-    counts = (
-        f"with one more {kind}, {quorum.healthy} of {voter_count} members are healthy, "
-        f"{voter_count // 2 + 1} needed"
-    )
-    action = Action.ADD_LEARNER if learner else Action.ADD_VOTER
-    blocker = find_blocker(list_obstacles(view, action, WHOLE_CLUSTER, now=now))
-    if blocker is None:
-        return CheckResult(True, f"A member can be added: {counts}.")
-    code = Refusal.STALE_DATA if blocker.kind is ObstacleKind.UNKNOWN else Refusal.QUORUM_AT_RISK
-    if blocker.code is Refusal.READ_ONLY:
-        code = blocker.code
-    return CheckResult(False, f"Cannot add a member: {blocker.reason}; {counts}.", code=code)
-
-
 def _describe_removal_notes(view: ClusterView, row: MemberHealth, marked: Collection[int]) -> str:
     """Return the advice that is shown with a permitted removal."""
     notes = []
@@ -108,18 +87,15 @@ def _describe_removal_notes(view: ClusterView, row: MemberHealth, marked: Collec
         notes.append(cite_hint("It is the leader, so move leadership first", key))
     rows = assess_cluster(view).health.members
     others = [other for other in rows if other is not row and is_failed_voter(other)]
-    blocker = find_addition_blocker(view) if others and is_failed_voter(row) else ""
-    if blocker:
-        explanation = f"{blocker} adds no member while a failed one is listed"
+    if others and is_failed_voter(row):
         marked_names = [other.member.label for other in others if other.member.id in marked]
         unmarked_names = [other.member.label for other in others if other.member.id not in marked]
         if marked_names:
             verb = "is" if len(marked_names) == 1 else "are"
-            notes.append(
-                f"{join_with_and(marked_names)} {verb} removed right after it, because {explanation}."
-            )
+            names = join_with_and(marked_names)
+            notes.append(f"{names} {verb} removed right after it, because {JOINT_REMOVAL_REASON}.")
         if unmarked_names:
-            notes.append(f"Also mark {join_with_and(unmarked_names)}, because {explanation}.")
+            notes.append(f"Also mark {join_with_and(unmarked_names)}, because {JOINT_REMOVAL_REASON}.")
     elif others:
         notes.append(f"Then replace {join_with_and([other.member.label for other in others])}.")
     return "".join(f" {note}" for note in notes)

@@ -15,6 +15,7 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.operators.operator_presence import find_lack_of_operator
 from etcdtui.model.cluster.storage.backup_inventory import (
     describe_searched_directories,
 )
@@ -291,6 +292,8 @@ def _make_repair_alternative(view: ClusterView, health: ClusterHealth, row: Memb
     step = assess_cluster(view).get_step(row.member.id)
     kind = step.kind if step and step.member_id == row.member.id else None
     reason = f"{diagnosis.headline}." if diagnosis else f"It {describe_member_state(row.state)}."
+    if find_lack_of_operator(view, health) and kind is not NextStepKind.REPLACE:
+        return _make_diagnosis_alternative(f"Diagnose {name}", reason, row)
     if diagnosis is None or kind is NextStepKind.REPLACE or diagnosis.is_host_presumed_lost:
         verb = "Replace" if diagnosis else "Repair or replace"
         if is_surplus_member(view, row.member):

@@ -18,6 +18,7 @@ from etcdtui.model.cluster.operators.open_items import (
     describe_overdue_rollout,
     find_restore_pods,
 )
+from etcdtui.model.cluster.operators.operator_presence import MANUAL_REPLACEMENT_ADVICE, find_lack_of_operator
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.platform_facts import VersionFacts
 from etcdtui.model.cluster.restore_pod import RestorePod
@@ -137,6 +138,9 @@ def _choose_cure(
     if view.read_only:
         instruction = Advice("See", hints.format_help_command("replace"))
     replacement = make_step(NextStepKind.REPLACE, instruction, command=command)
+    if diagnosis.advice is not RecommendedAction.REMOVE and find_lack_of_operator(view, health):
+        instruction = f"Replace {label} yourself. {MANUAL_REPLACEMENT_ADVICE}"
+        replacement = make_step(NextStepKind.MANUAL, instruction)
     if diagnosis.conditional_replacement:
         message = Advice(message, f"{diagnosis.conditional_replacement}:", lower_first(instruction))
         return replace(manual_step, message=message, fallback=replacement)

@@ -19,7 +19,6 @@ class Effect(Flag):
     DISABLES_GUARD = auto()
     REMOVES_MEMBER = auto()
     STARTS_ROLLOUT = auto()
-    ADDS_MEMBER = auto()  # or gives it a vote
     # Nodes and Machines
     PAUSES_UPDATE = auto()
     RESUMES_UPDATE = auto()

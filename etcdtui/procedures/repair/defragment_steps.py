@@ -70,7 +70,7 @@ class DefragmentTarget:
     directory: str
     hand_over: LeadershipTransfer | None = None
     led: bool = False
-    has_spare_vote: bool | None = None  # whether quorum held without it then; None in older records
+    has_spare_vote: bool | None = None  # whether quorum held without it then
 
     @property
     def key(self) -> str:
@@ -277,10 +277,7 @@ def _check_all_can_pause(
 def _check_can_pause(view: ClusterView, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
     """Check that the cluster can do without the member, and that its disk has space for a new database."""
     result = check_defragmentation(view, target.member, out_of_space=out_of_space)
-    has_spare_vote = _has_spare_vote(assess_cluster(view).health)
-    # Earlier releases did not record it, and announced no outage for a cluster of several members.
-    had_spare_vote = target.has_spare_vote is not False and target.hand_over is not None
-    if result.allowed and had_spare_vote and not has_spare_vote:
+    if result.allowed and target.has_spare_vote and not _has_spare_vote(assess_cluster(view).health):
         message = f"With so few members, the API would not respond while {target.name} is defragmented."
         return CheckResult(False, f"{message} {advise_new_plan()}", code=Refusal.QUORUM_AT_RISK)
     return result

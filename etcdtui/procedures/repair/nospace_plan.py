@@ -297,7 +297,6 @@ def build(
         *map(make_accept_risk_step, decision.accept),
         *make_pre_repair_backup_steps(procedure_id, cluster, decision.backup),
         *_make_compaction_steps(decision, targets, missing_safeguards),
-        # Released versions recorded this step under the key "risk".
         *(replace(make_accept_risk_step(risk), key="risk") for risk in risks),
         *defragment_steps.make_defragment_steps(targets, out_of_space=True),
         _make_disarm_step(decision),

@@ -15,22 +15,18 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
-from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE, Action
 from etcdtui.model.planning.outage import OUTAGE_LABEL, describe_outage
 from etcdtui.model.sources.unknown import is_absent, list_unknown
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.conditions import StepSelector, evaluate_check, refuse_as_unknown
-from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     Check,
     Condition,
     Gate,
-    HostCommand,
-    ManualTask,
     Step,
     StepContext,
 )
@@ -49,7 +45,6 @@ from etcdtui.procedures.replace.outage import (
     Forecast,
     forecast_deletion,
     has_spare_vote,
-    has_unrecorded_outage,
     list_deleted_nodes,
 )
 from etcdtui.procedures.replace.providers import get_provider
@@ -70,8 +65,8 @@ _REMOVAL = (
     | Effect.DISABLES_GUARD
     | Effect.REMOVES_MEMBER
 )
-# These restart the other members, or change the size of the quorum.
-_DISRUPTION = Effect.DELETES_NODE | Effect.STARTS_ROLLOUT | Effect.ADDS_MEMBER
+# These restart the other members.
+_DISRUPTION = Effect.DELETES_NODE | Effect.STARTS_ROLLOUT
 _HOST_SWAP = Effect.DELETES_MACHINE | Effect.CREATES_MACHINE | Effect.ADMITS_NODE
 _PROVISION = Effect.PROVIDES_HOST | Effect.DELETES_FAILED_MACHINE
 _IRREVERSIBLE = Effect.REMOVES_MEMBER | Effect.DELETES_MACHINE
@@ -88,7 +83,6 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
     """
     first, all_steps = replacement.members[0], StepSelector(steps)
     conditions = [
-        Condition("no operator", _check_no_operator(), _select_steps_for_plain_etcd(first, steps)),
         Condition(
             "same cluster",
             checks.check_same_cluster(first),
@@ -144,8 +138,7 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
             yield Condition("node is down", lost_host.check_host_still_down(first), deletion)
     if first.keeps_node_for_successor:
         releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
-    is_accepted = any(risk.key == Refusal.OUTAGE for risk in replacement.accept)
-    if not (is_accepted or has_unrecorded_outage(replacement)):  # either way, the plan has announced it
+    if not any(risk.key == Refusal.OUTAGE for risk in replacement.accept):
         gate, emptied = _make_outage_gate(decisions), steps.select(Effect.DELETES_EMPTY_MACHINE)
         yield Condition("no outage", _check_no_outage(decisions), releasing, reconfirm=gate)
         yield Condition("no outage", _check_no_outage_by_machine(decisions), emptied, reconfirm=gate)
@@ -188,29 +181,6 @@ def _make_outage_gate(context: StepContext, decisions: Sequence[ReplaceDecision]
         facts=((OUTAGE_LABEL, describe_outage(forecast.outage)),),
         action="Accept",
         accepts={_OUTAGE_ACCEPTED: True},
-    )
-
-
-def _select_steps_for_plain_etcd(decision: ReplaceDecision, steps: Sequence[Step]) -> frozenset[str]:
-    """Select what a plan without an operator does, or tells the user to do, until the new member runs."""
-    if decision.platform.operator or decision.is_removal_only:
-        return frozenset()
-    return frozenset(
-        step.key
-        for step in steps
-        if isinstance(step.action, ManualTask | HostCommand) and Effect.WRITES_BACKUP not in step.effects
-    )
-
-
-@precheck(Refusal.MANAGED_ELSEWHERE)
-def _check_no_operator(context: StepContext) -> CheckResult:
-    """Without a kubeconfig, releases up to 0.5.0 took OpenShift for plain etcd."""
-    if not shows_etcd_operator(context.view()):
-        return CheckResult(True, "Nothing shows an etcd operator.")
-    return CheckResult(
-        False,
-        "This run was planned for plain etcd, but OpenShift's etcd operator manages this cluster. Abandon it "
-        f"({format_key(WriteKey.ABANDON)}) and take the next step that etcdtui then shows.",
     )
 
 
@@ -258,10 +228,7 @@ def _make_removal_conditions(decision: ReplaceDecision, steps: StepSelector) -> 
         and not decision.platform.needs_power_off
     ):
         yield require("node is down", node_steps.check_node_still_down(decision), final_effects)
-    # Releases up to 0.8.0 also turned it off for a new Node, which joins more safely with it on.
-    if decision.platform.guard and not (
-        decision.gets_new_node and decision.final_voter_count >= USUAL_NODE_COUNT
-    ):
+    if decision.platform.guard:
         yield require("quorum guard is off", check_guard_still_off, Effect.REMOVES_MEMBER)
 
 
@@ -303,31 +270,27 @@ def _make_rejoin_conditions(decision: ReplaceDecision, steps: StepSelector) -> I
         return Condition(name, check, steps.select(before), may_recover)
 
     check_removed = checks.check_member_still_removed(decision)
-    # An older run may have planned to delete the secrets beside a member that had already failed.
-    check_all_others = checks.check_others_healthy(replace(decision, ailing=()))
+    check_others = checks.check_others_healthy(decision)
     if decision.case is ReplacementCase.UNNEEDED:
         leaving = Effect.POWERS_OFF_HOST | Effect.REMOVES_MEMBER | Effect.DELETES_NODE | Effect.RETIRES_HOST
         yield require("complete without it", checks.check_complete_without_node(decision), leaving)
-        if decision.ailing:
-            yield require("others are healthy", check_all_others, Effect.STARTS_ROLLOUT, may_recover=True)
     elif decision.is_removal_only:
         check_quorum = _check_while_listed(decision, checks.check_removal_allowed(decision))
         yield require("quorum is kept", check_quorum, Effect.DELETES_OTHER_NODE, may_recover=True)
-        yield require("others are healthy", check_all_others, Effect.STARTS_ROLLOUT, may_recover=True)
+        yield require("others are healthy", check_others, Effect.STARTS_ROLLOUT, may_recover=True)
         yield require("member is removed", check_removed, _DISRUPTION | Effect.RETIRES_HOST)
         return
     for other in decision.list_blocking_nodes():
         deletion = steps.narrow_to(other.target).select(Effect.DELETES_OTHER_NODE)
         yield Condition("node is unused", node_steps.check_node_unused(other), deletion)
-    disturbing, after_removal = _DISRUPTION | Effect.DELETES_OTHER_NODE, _DISRUPTION | Effect.RETIRES_HOST
     # The operator adds no member while another is unhealthy, so the old one must not be removed either.
-    if decision.platform.operator:
-        disturbing |= _REMOVAL
+    disturbing = _DISRUPTION | Effect.DELETES_OTHER_NODE | _REMOVAL
+    after_removal = _DISRUPTION | Effect.RETIRES_HOST
     if decision.is_exchange:
         disturbing |= Effect.DELETES_MACHINE
     else:
         after_removal |= _HOST_SWAP
-    yield require("others are healthy", checks.check_others_healthy(decision), disturbing, may_recover=True)
+    yield require("others are healthy", check_others, disturbing, may_recover=True)
     yield require("member is removed", check_removed, after_removal)
     yield require("node is unused", node_steps.check_node_unused(decision), Effect.DELETES_NODE)
     if decision.keeps_node_for_successor:

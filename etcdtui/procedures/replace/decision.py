@@ -54,10 +54,10 @@ class PlannedCommand:
 class PlatformDecision:
     """Facts from the API at planning time.
 
-    If ``operator`` is False, no operator adds members, so the procedure does. ``overrides`` is the operator's
-    previous ``unsupportedConfigOverrides``, ``secrets`` maps names to UIDs, and ``successor`` is the full
-    manifest of the new Machine. ``node_uid`` is the UID of the old Node, or empty if no Node is to be
-    deleted. Older records have None there, and delete the Node only after the new host has joined.
+    ``operator`` says whether the etcd operator was seen, which only a removal without a successor can do
+    without. ``overrides`` is the operator's previous ``unsupportedConfigOverrides``, ``secrets`` maps names
+    to UIDs, and ``successor`` is the full manifest of the new Machine. ``node_uid`` is the UID of the old
+    Node, if that is to be deleted.
     """
 
     operator: bool = False
@@ -77,7 +77,7 @@ class PlatformDecision:
     machine_uid: str = ""
     successor: Mapping[str, Any] = field(default_factory=dict)
     node_uid: str | None = None
-    size: int = 0  # the intended number of voters; older records have none
+    size: int = 0  # the intended number of voters, or 0 if the plan did not need it
     lasting_size: int = 0  # one less than ``size`` while another node's exchange is half done
     minimum_size: int = 0  # the install-config's number, above which the operator removes members
     enables_guard: bool = False  # it is already off, and has to be turned on
@@ -107,8 +107,8 @@ class ReplaceDecision:
     """All decisions about one member.
 
     ``members`` is the list at planning time; ``host`` is the member's host by its SSH name; ``stamp`` is part
-    of the names of moved files; ``add`` is empty if the operator adds members. ``together`` lists all targets
-    of one procedure, in order, if none can be added before all are removed; else it is empty.
+    of the names of moved files. ``together`` lists all targets of one procedure, in order, if none can be
+    added before all are removed; else it is empty.
     """
 
     cluster_id: int
@@ -120,20 +120,13 @@ class ReplaceDecision:
     layout: Layout
     remove: PlannedCommand
     platform: PlatformDecision = field(default_factory=PlatformDecision)
-    add: PlannedCommand = PlannedCommand("", ())
-    learner: bool = False  # the new member starts as a learner
     ailing: tuple[int, ...] = ()  # other failed voters, to be replaced later
     together: tuple[Member, ...] = ()
-    # old data is kept next to etcd's directory; in older records, inside it
-    beside: bool = False
-    # The host's name as resolved at planning time; older records have none
-    hostname: str | None = None
+    beside: bool = False  # the old data is kept next to etcd's directory, and not inside it
+    hostname: str | None = None  # what the host calls itself, if the API says that it is the member's node
     # Only etcd's pod was read, so the host itself decides whether the old data can be kept ``beside``.
     is_mount_unknown: bool = False
     has_stopped_pod: bool = False  # the host stays, and has neither a member nor etcd's manifest
-    merges_questions: bool = False  # older runs keep a question for each change
-    # An unneeded Node may be Ready, and then goes only with its Machine. Older runs keep their order.
-    deletes_secrets_last: bool = False
     # A machine set creates the new hosts of ``together`` at once, and only when all old Machines are gone.
     has_parallel_successors: bool = False
     # The old Node and its Machine are deleted once the new Node is Ready, and hold a rollout back until then.
@@ -234,11 +227,7 @@ class ReplaceDecision:
     @property
     def gets_new_node(self) -> bool:
         """Whether a new host joins OpenShift in its place."""
-        return (
-            self.needs_successor
-            and self.platform.operator
-            and self.platform.rebuild is not MachineReplacement.NONE
-        )
+        return self.needs_successor and self.platform.rebuild is not MachineReplacement.NONE
 
     @property
     def replaced_earlier(self) -> tuple[Member, ...]:
@@ -303,15 +292,6 @@ class ReplaceDecision:
             f"replaced-{self.stamp}", inside_data_directory=not self.beside
         )
 
-    @property
-    def initial_cluster(self) -> str:
-        """ETCD_INITIAL_CLUSTER for the new member. Like etcdctl, it leaves out members that have no name."""
-        not_removed = [member for member in self.remaining_members if member not in self.replaced_later]
-        present = (*not_removed, *self.replaced_earlier)
-        existing = [(member.name, url) for member in present if member.name for url in member.peer_urls]
-        new = [(self.target.name, url) for url in self.target.peer_urls]
-        return ",".join(f"{name}={url}" for name, url in (*existing, *new))
-
 
 @dataclass(frozen=True, slots=True)
 class Replacement:
@@ -324,7 +304,7 @@ class Replacement:
     needs_forced_backup: bool = False  # a rollout rules out any other
     outage: Outage | None = None
     paused_pools: tuple[str, ...] = ()  # the machine config pools to pause meanwhile
-    pause_mark: str = ""  # left on them, so that a later run can resume them; older runs leave none
+    pause_mark: str = ""  # left on them, so that a later run can resume them
 
     @property
     def overrides(self) -> Any:

@@ -47,11 +47,6 @@ class ManualProvider(HostProvider):
 
 def _describe_manual_rebuild(decision: ReplaceDecision) -> str:
     node = decision.name
-    if not decision.platform.operator:
-        return (
-            f"Install a new host in place of {node}, the same way as the old one. Give it the same name "
-            f"and address, and leave {decision.layout.resolve(decision.layout.data)} empty."
-        )
     advice = (
         f"First power off the old {describe_old_host(decision)}: it must not start again with its old disk. "
         f"Keep {describe_kept_hosts(decision)} running."

@@ -9,11 +9,11 @@ from dataclasses import replace
 from typing import Protocol
 
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
-from etcdtui.etcd.commands import ClientAccess, make_member_add_command, make_member_remove_command
+from etcdtui.etcd.commands import ClientAccess, make_member_remove_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.membership.members import Member
@@ -45,8 +45,6 @@ from etcdtui.procedures.replace.steps.operator_steps import fetch_uid
 from etcdtui.procedures.replace.steps.stop_etcd import find_alias
 from etcdtui.procedures.replace.survey import determine_case, fetch_secret_uids, survey_platform
 
-LEARNERS_SINCE = (3, 4, 0)  # the first etcd version with learners
-
 
 class UserChoices(Protocol):
     """The part of a ``ReplaceRequest`` that bears on one node."""
@@ -66,7 +64,7 @@ def build_decision(
     judgement: RemovalJudgement,
     claimed: Collection[str] = (),
 ) -> ReplaceDecision:
-    """Decide how to remove or replace one node: the case, the platform's part, and the etcdctl commands."""
+    """Decide how to remove or replace one node: the case, the platform's part, and the removal's command."""
     view, cluster, now = context.view, context.cluster, context.now
     member_list = view.members.value
     assert member_list is not None
@@ -88,11 +86,11 @@ def build_decision(
                 platform = replace(platform, secrets=fetch_secret_uids(cluster.get_api_client(), target.name))
     else:
         platform, inventory = survey_platform(
-            _connect_to_api(cluster), view, target, case, claimed, request.server, retire=request.retire
+            _connect_to_api(cluster, view), view, target, case, claimed, request.server, retire=request.retire
         )
-        if inventory and not inventory.needs_successor and not inventory.is_exchange:
+        if not inventory.needs_successor and not inventory.is_exchange:
             case = ReplacementCase.UNNEEDED
-        if inventory and not inventory.has_member:
+        if not inventory.has_member:
             target = _describe_removed_member(inventory)
     failed_ids = _list_failed_peers(view, target)
     if failed_ids and case in (ReplacementCase.SURPLUS, ReplacementCase.UNNEEDED):
@@ -109,16 +107,6 @@ def build_decision(
         member_host = ""
     else:
         member_host = target.name
-    add = PlannedCommand("", ())
-    # Use a learner unless some member is too old for that. An unknown version counts as new enough.
-    learner = all(
-        (parse_version(other.status.version) or LEARNERS_SINCE) >= LEARNERS_SINCE
-        for other in other_members
-        if other.status
-    )
-    if not platform.operator and not judgement.is_removal_only:
-        argv = make_member_add_command(access, target.name, target.peer_urls, learner=learner, endpoints=urls)
-        add = PlannedCommand(etcdctl_host, argv)
     return ReplaceDecision(
         cluster_id=member_list.cluster_id,
         target=target,
@@ -129,10 +117,7 @@ def build_decision(
         layout=cluster.get_layout(member_host),
         remove=PlannedCommand(etcdctl_host, make_member_remove_command(access, target.id, urls)),
         platform=platform,
-        add=add,
-        learner=learner,
         ailing=failed_ids,
-        deletes_secrets_last=case is ReplacementCase.UNNEEDED,
         beside=can_move_data_out(view, member_host),
         is_mount_unknown=is_data_mount_unknown(view, member_host),
         hostname=find_alias(view, member_host, target.name),
@@ -197,11 +182,15 @@ def _choose_etcdctl_host(
         ) from exc
 
 
-def _connect_to_api(cluster: ClusterAccess) -> KubernetesApi | None:
-    """Return the Kubernetes API, or None if none is configured. Raises NotAllowed if it cannot be reached."""
+def _connect_to_api(cluster: ClusterAccess, view: ClusterView) -> KubernetesApi:
+    """Raises NotAllowed if no API is configured, or it cannot be reached."""
     try:
         return cluster.get_api_client()
-    except ConfigError:
-        return None
+    except ConfigError as exc:
+        raise NotAllowed(
+            "A replacement requires the API, because OpenShift's etcd operator adds the members.",
+            advise_on_missing_api(view),
+            code=Refusal.NO_API,
+        ) from exc
     except EtcdTuiError as exc:
         raise NotAllowed(f"Planning requires the API: {exc.message}", exc.hint, code=Refusal.NO_API) from exc

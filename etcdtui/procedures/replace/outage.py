@@ -18,7 +18,7 @@ from etcdtui.model.planning.outage import REBOOT_OUTAGE_SECONDS, RESTART_OUTAGE_
 from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
 from etcdtui.openshift.machine_placement import has_static_address
 from etcdtui.openshift.releases import get_release_features
-from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, Replacement
+from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.text import join_with_and, sanitize
 
 
@@ -143,16 +143,3 @@ def should_keep_node(view: ClusterView, decisions: Sequence[ReplaceDecision]) ->
     is_node_kept = bool(platform.node_uid) and node is not None and not (node.ready or node.deleting)
     is_complete = first.final_voter_count >= USUAL_NODE_COUNT
     return is_node_kept and is_complete and forecast_deletion(view, decisions) is not None
-
-
-def has_unrecorded_outage(replacement: Replacement) -> bool:
-    """Releases up to 0.8.0 stored none, and kept the quorum guard off while they waited for a host."""
-    first = replacement.members[0]
-    is_exposed = first.gets_new_node and not first.is_exchange and not has_spare_vote(replacement.members)
-    return replacement.outage is None and first.platform.runs_without_guard and is_exposed
-
-
-def get_planned_outage(replacement: Replacement) -> Outage | None:
-    if has_unrecorded_outage(replacement):
-        return _estimate_restarts(2)
-    return replacement.outage

@@ -18,8 +18,7 @@ class KeptHostProvider(HostProvider):
         return "stays, old data is kept" if self._decision.needs_successor else "not touched"
 
     def make_provide_steps(self) -> Iterator[Step]:
-        if self._decision.platform.operator:
-            yield operator_steps.make_redeploy_step(self._decision)
+        yield operator_steps.make_redeploy_step(self._decision)
 
 
 _PROVIDERS: Mapping[MachineReplacement, type[HostProvider]] = {

@@ -19,7 +19,6 @@ from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import StepContext, Watch, WatchReporter
 from etcdtui.procedures.replace.checks import check_same_cluster
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
-from etcdtui.procedures.replace.outage import get_planned_outage
 from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
 from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.text import sanitize
@@ -37,7 +36,7 @@ def make_quorum_watch(replacement: Replacement) -> Watch | None:
     first = replacement.members[0]
     if not first.platform.operator:
         return None
-    watch = _QuorumWatch(first, expects_outage=get_planned_outage(replacement) is not None)
+    watch = _QuorumWatch(first, expects_outage=replacement.outage is not None)
     return Watch(("quorum",), lambda _: replace(watch).poll, _describe, _list_changes, lambda _: ())
 
 

@@ -73,7 +73,7 @@ def _summarize_update(view: ClusterView, replacement: Replacement) -> str:
 def _summarize_host(decision: ReplaceDecision) -> str:
     """Nothing says how long the platform needs to provide a new host."""
     provider = get_provider(decision)
-    if not (decision.platform.operator and decision.needs_successor):
+    if not decision.needs_successor:
         return provider.summarize()
     is_usual = isinstance(provider, KeptHostProvider) and not decision.together
     return f"{provider.summarize()}; allow {'about' if is_usual else 'over'} {USUAL_REPLACEMENT_MINUTES} min"
@@ -126,7 +126,7 @@ def _summarize_size(view: ClusterView, decision: ReplaceDecision) -> str:
 
 def _could_retire(view: ClusterView, decision: ReplaceDecision) -> bool:
     has_enough = count_node_members(decision.remaining_members) >= decide_size(view).minimum
-    return decision.platform.operator and decision.needs_successor and not decision.together and has_enough
+    return decision.needs_successor and not decision.together and has_enough
 
 
 def _format_retire_command(view: ClusterView, decision: ReplaceDecision) -> str:
@@ -202,9 +202,7 @@ def _describe_method(decision: ReplaceDecision) -> str:
         return "It is only removed, and nothing replaces it."
     platform = decision.platform
     machine_text = Advice(platform.note, f"Its host: {get_provider(decision).summarize()}.")
-    who_adds = (
-        "The etcd operator adds the new member." if platform.operator else "etcdtui adds the new member."
-    )
+    who_adds = "The etcd operator adds the new member."
     if decision.keeps_node_for_successor:
         who_adds += " The old Node stays until the new one is Ready, because it holds a rollout back."
     version = f" OpenShift {platform.version}." if platform.version else ""

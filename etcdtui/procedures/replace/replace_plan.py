@@ -23,7 +23,6 @@ from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.obstacles.membership_rules import find_addition_blocker
 from etcdtui.model.planning.risks import list_risks, make_outage_risk
 from etcdtui.model.sources.unknown import is_absent
 from etcdtui.openshift.bare_metal.fields import is_same_bmc
@@ -58,7 +57,6 @@ from etcdtui.procedures.replace.member_decision import build_decision
 from etcdtui.procedures.replace.outage import (
     find_unread_fact,
     forecast_outage,
-    get_planned_outage,
     should_keep_node,
 )
 from etcdtui.procedures.replace.quorum_watch import make_quorum_watch
@@ -162,7 +160,6 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         *explain_joint_replacement(decisions),
         *([f"No backup can be taken now: {backup_refusal}"] if backup_refusal else ()),
     )
-    decisions = tuple(replace(decision, merges_questions=True) for decision in decisions)
     no_backup_reason = ""
     if backup_refusal and may_continue_without_backup(view, backup_refusal):
         no_backup_reason = backup_refusal.message
@@ -226,7 +223,7 @@ def _combine_warnings(names: Sequence[str], judgements: Sequence[RemovalJudgemen
 def _describe_other_unready_nodes(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
     """Describe the NotReady nodes that this plan leaves in place and the operator would wait for."""
     first = decisions[0]
-    if first.is_removal_only or not first.platform.operator:
+    if first.is_removal_only:
         return ""
     joining = (
         node.name
@@ -298,22 +295,19 @@ def _include_other_failed_members(
 ) -> tuple[tuple[ReplaceDecision, ...], list[RemovalJudgement]]:
     """Return the decisions for all members that must be replaced together, and the judgements of the others.
 
-    If no member can be added while another failed one is in the list, that one is also removed before the
+    No member is added while another failed one is in the list, so that one is also removed before the
     first returns. It must be marked for that. Raises NotAllowed.
     """
     view, marked = context.view, request.marked
     if not first.ailing or first.is_removal_only:
-        return (first,), []
-    refuser = find_addition_blocker(view, operator=first.platform.operator)
-    if not refuser:
         return (first,), []
     rows = {member_id: assess_cluster(view).health.find_member(member_id) for member_id in first.ailing}
     names = join_with_and([row.member.label for row in rows.values() if row])
     if not set(first.ailing) <= set(marked):
         mark_hint = format_key_hint("press x on its row", ":mark")
         raise NotAllowed(
-            f"{names} is unhealthy too, and {refuser} adds no member while another is unhealthy. "
-            f"{first.name} would be removed but could not be replaced.",
+            f"{names} is unhealthy too, and the etcd operator adds no member while another is "
+            f"unhealthy. {first.name} would be removed but could not be replaced.",
             cite_hint(f"Either repair {names} first, or mark it for replacement too", mark_hint),
             code=Refusal.QUORUM_AT_RISK,
         )
@@ -499,7 +493,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         decision,
         tuple(steps),
         reasons,
-        outage=get_planned_outage(decision),
+        outage=decision.outage,
         conditions=make_conditions(decision, steps),
         watch=make_quorum_watch(decision),
         release_pauses=partial(pool_steps.release_pools, decision, steps),

@@ -92,8 +92,7 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     steps += (pool_steps.make_resume_step(pool, replacement) for pool in replacement.paused_pools)
     steps.append(make_report_step(decisions))
     steps = [add_backup_risks(step, replacement) for step in _group_pauses(steps)]
-    if first.merges_questions:
-        steps = _cover_routine_gates(decisions, steps)
+    steps = _cover_routine_gates(decisions, steps)
     turns_guard_on = any(
         step.key == operator_steps.GUARD_ON_KEY and step.phase == FINAL_PHASE for step in steps
     )
@@ -117,8 +116,8 @@ def _group_pauses(steps: Sequence[Step]) -> Sequence[Step]:
 
 def _cover_routine_gates(decisions: Sequence[ReplaceDecision], steps: Sequence[Step]) -> list[Step]:
     """Let the plan confirm the steps that lose nothing and only follow from the member's removal."""
-    selector, with_learner = StepSelector(steps), [d.target for d in decisions if d.learner]
-    keys = selector.select(_ROUTINE_EFFECTS) | selector.narrow_to(*with_learner).select(Effect.ADDS_MEMBER)
+    selector = StepSelector(steps)
+    keys = selector.select(_ROUTINE_EFFECTS)
     if decisions[0].platform.keeps_guard:  # the plan did not expect to turn it off
         keys -= {operator_steps.GUARD_OFF_KEY}
     covered = [step.key for step in steps if step.key in keys and step.gate.kind is GateKind.CONFIRM]
@@ -159,7 +158,7 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
     # Delete all old nodes before adding any member, whose rollout would otherwise wait for the next old node.
     for decision in (decision for decision in decisions if not decision.keeps_node_for_successor):
         yield from _label_steps_for_member(
-            decision, node_steps.make_early_node_deletion_steps(decision), NODE_DELETION_PHASE
+            decision, node_steps.make_node_deletion_steps(decision), NODE_DELETION_PHASE
         )
     if first.case is not ReplacementCase.UNSTARTED:
         yield from node_steps.make_blocking_node_steps(first)
@@ -174,7 +173,7 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
     elif first.keeps_node_for_successor:
         reordered = (
             *_make_host_steps(first),
-            *node_steps.make_early_node_deletion_steps(first),
+            *node_steps.make_node_deletion_steps(first),
             *_make_retirement_steps(first),
             *_make_member_steps(first),
         )
@@ -236,7 +235,7 @@ def _make_exchange_steps(decision: ReplaceDecision) -> Iterator[Step]:
     else:
         yield exchange.make_power_off_step(decision)
         yield _make_remove_member_step(decision)
-        yield from node_steps.make_early_node_deletion_steps(decision)
+        yield from node_steps.make_node_deletion_steps(decision)
     yield from _make_final_retirement_steps(decision, exchange.RETIREMENT_PHASE)
     if decision.leaves_before_successor:
         yield from _make_addition_steps(decision)
@@ -272,7 +271,7 @@ def _make_final_retirement_steps(decision: ReplaceDecision, phase: str = "") -> 
 
 
 def _make_retirement_steps(decision: ReplaceDecision) -> Iterator[Step]:
-    if decision.deletes_secrets_last:
+    if decision.case is ReplacementCase.UNNEEDED:  # a Ready Node goes only with its Machine
         yield from _make_final_retirement_steps(decision)
         return
     yield from _make_secret_steps(decision)
@@ -297,10 +296,7 @@ def _make_member_steps(decision: ReplaceDecision) -> Iterator[Step]:
     yield from certificate_steps.make_certificate_steps(decision)
     if decision.platform.keeps_guard and not decision.together and not has_spare_vote([decision]):
         yield from guard_steps.make_fallback_steps(decision)
-    if decision.platform.operator:
-        yield rejoin_steps.make_scale_up_step(decision)
-    else:
-        yield from rejoin_steps.make_manual_join_steps(decision)
+    yield rejoin_steps.make_scale_up_step(decision)
     yield from join_steps.make_late_approval_steps(decision)
 
 

@@ -15,6 +15,8 @@ from etcdtui.model.cluster.failure_evidence import is_own_host_responding
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.operators.operator_presence import (
     API_WAIT_ADVICE,
+    MANUAL_REPLACEMENT_ADVICE,
+    NO_OPERATOR_REASON,
 )
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
@@ -76,7 +78,7 @@ def determine_case(view: ClusterView, node: ClusterNode) -> ReplacementCase:
 
 
 def survey_platform(
-    api: KubernetesApi | None,
+    api: KubernetesApi,
     view: ClusterView,
     target: Member,
     case: ReplacementCase,
@@ -84,17 +86,21 @@ def survey_platform(
     server: ServerChoice | None = None,
     *,
     retire: bool = False,
-) -> tuple[PlatformDecision, NodeInventory | None]:
-    """Query the API, and decide what is left to do there. Without an etcd operator there is no inventory.
+) -> tuple[PlatformDecision, NodeInventory]:
+    """Query the API, and decide what is left to do there.
 
-    ``api`` is None if none is configured. ``claimed`` is as for ``take_inventory``. Raises NotAllowed if the
-    API does not answer, or would refuse a later step. With ``retire``, the node's place is given up.
+    ``claimed`` is as for ``take_inventory``. Raises NotAllowed if the API does not answer, shows no etcd
+    operator, or would refuse a later step. With ``retire``, the node's place is given up.
     """
     name = target.name or "the missing node"
     try:
-        etcd = _get_if_exists(api, ETCD_PATH) if api else None
-        if api is None or etcd is None:
-            return _decide_without_operator(case), None
+        etcd = _get_if_exists(api, ETCD_PATH)
+        if etcd is None:
+            raise NotAllowed(
+                f"Cannot replace {name}: {NO_OPERATOR_REASON}.",
+                MANUAL_REPLACEMENT_ADVICE,
+                code=Refusal.MANAGED_ELSEWHERE,
+            )
         plane = _read_control_plane(api, view, target, case)
         # The view may have been made before the operator's resource was read.
         plane = replace(plane, size=max(plane.size, parse_replicas(etcd)))
@@ -120,13 +126,6 @@ def survey_platform(
             exc.hint or API_WAIT_ADVICE,
             code=Refusal.NO_API,
         ) from exc
-
-
-def _decide_without_operator(case: ReplacementCase) -> PlatformDecision:
-    """Keep the host if only its etcd is failing. Otherwise the user rebuilds it."""
-    if case is ReplacementCase.CRASHING:
-        return PlatformDecision(rebuild=MachineReplacement.NONE)
-    return PlatformDecision(rebuild=MachineReplacement.BY_HAND)
 
 
 def _read_control_plane(

@@ -127,7 +127,7 @@ def _list_planned_steps(run: RunRecord) -> list[Step]:
     rebuilt_steps = procedure.steps if procedure else ()
     phases = {step.key: step.phase for step in rebuilt_steps}
     steps = [Step(step.key, step.title, "", phase=phases.get(step.key, "")) for step in run.steps]
-    # A later version may have added steps when it resumed the run.
+    # A record can have entries for a step that its header does not list.
     reached_keys = {entry.step for entry in run.entries}
     position = 0
     for step in rebuilt_steps:

@@ -13,7 +13,7 @@ from dataclasses import fields, is_dataclass, replace
 from typing import Any
 
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.commands import make_member_add_command, make_member_remove_command
+from etcdtui.etcd.commands import make_member_remove_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import PATH_FIELDS, Layout
@@ -115,11 +115,5 @@ class DecisionAdapter:
         target, failed_ids = decision.target, {*decision.ailing, *(m.id for m in decision.together)}
         voters = (m for m in decision.remaining_members if not m.learner and m.id not in failed_ids)
         urls = [member.client_urls[0] for member in voters if member.client_urls]
-        add = PlannedCommand("", ())
-        if decision.add.argv:
-            argv = make_member_add_command(
-                access, target.name, target.peer_urls, learner=decision.learner, endpoints=urls
-            )
-            add = PlannedCommand(host, argv)
         remove = PlannedCommand(host, make_member_remove_command(access, target.id, urls))
-        return replace(decision, remove=remove, add=add)
+        return replace(decision, remove=remove)

@@ -1,7 +1,5 @@
 """A control plane that has grown since its installation keeps its size, unless the user retires a node."""
 
-from dataclasses import replace
-
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
@@ -9,9 +7,8 @@ from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.control_plane_size import ControlPlaneSize
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
-from etcdtui.procedures.replace.survey import fetch_secret_uids
-from tests.sim.cluster import NODE_2, NODE_3
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from tests.sim.cluster import NODE_3
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.support.procedures.replacements import CRASHING, OFF, get_refusal, list_changing_keys, make_user
@@ -85,22 +82,6 @@ def test_retired_node_gets_no_successor(simulate, fault):
     assert plan.title == f"Remove {NODE_3} in prod" and "successor" not in dict(plan.summary).get("Done", "")
     etcdtui.complete(plan, make_user())
     assert_size(cluster, 4)
-
-
-@CI
-def test_older_plan_deletes_no_secrets_of_an_unneeded_node_beside_a_failed_member(simulate):
-    cluster, etcdtui = simulate_grown(simulate, 5)
-    inject(cluster, OFF, NODE_3)
-    inject(cluster, CRASHING, NODE_2)
-    plan = etcdtui.plan(ReplaceRequest(0xA3, retire=True))
-    (decision,) = plan.decision.members
-    secrets = fetch_secret_uids(etcdtui.monitor.get_api_client(), NODE_3)
-    platform = replace(decision.platform, secrets=secrets, kept_secrets=())
-    older = replace(decision, platform=platform, deletes_secrets_last=False)
-    user = make_user()
-    finished = etcdtui.run(build(plan.id, plan.cluster, replace(plan.decision, members=(older,))), user)
-    assert finished.code is Refusal.QUORUM_AT_RISK and user.questions[-1].step == "secrets"
-    assert secrets and fetch_secret_uids(etcdtui.monitor.get_api_client(), NODE_3) == secrets
 
 
 def test_retirement_below_the_installed_size_is_refused(simulate):

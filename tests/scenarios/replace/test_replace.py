@@ -10,7 +10,7 @@ from etcdtui.model.membership.members import Member
 from etcdtui.procedures.engine.events import Progress, UserAnswer
 from etcdtui.procedures.engine.procedure import HostCommand
 from etcdtui.procedures.move_aside import build_move_command
-from etcdtui.procedures.registry import rebuild_for_resume, rebuild_procedure
+from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.replace.verdict import judge_removal
@@ -35,7 +35,6 @@ from tests.support.procedures.replacements import (
     make_user,
     planned,
 )
-from tests.support.records import record_plan
 from tests.support.tiers import parametrize_by_tier
 
 DONE, RUNNING, VERIFYING = StepState.DONE, StepState.RUNNING, StepState.VERIFYING
@@ -134,32 +133,15 @@ def test_machine_set_creates_the_new_machine_and_a_guard_that_was_off_is_turned_
     assert len(cluster.voting_hosts) == 3 and not cluster.is_guard_off
 
 
-@pytest.mark.parametrize("version", ["3.5.14", pytest.param("3.4.23", marks=CI)])
-def test_without_an_operator_etcdctl_adds_the_member_and_data_on_a_separate_mount_stays_on_it(
-    simulate, version
-):
-    cluster, etcdtui = simulate(planned(CRASHING), has_operator=False)
-    cluster.etcd.version, files = version, cluster.hosts[NODE_3].files
+def test_data_on_a_separate_mount_stays_on_it(simulate):
+    cluster, etcdtui = simulate(planned(CRASHING))
     cluster.hosts[NODE_3].data_is_mount_point = True
-    plan = etcdtui.plan(REQUEST)
+    plan, user = etcdtui.plan(REQUEST), make_user()
     assert "cluster-restore.sh" in plan.get_step("aside").explanation
-    peers = ",".join(f"{name}={host.peer_url}" for name, host in cluster.hosts.items())
-    assert f"CLUSTER={peers} ETCD_INITIAL_CLUSTER_STATE=existing" in plan.get_step("start").explanation
-    user = make_user().at("start", StepState.WAITING, lambda: files.move(*reversed(list_moves(cluster)[0])))
     etcdtui.complete(plan, user)
     assert_replaced(cluster, etcdtui)
-    assert [change[3] for change in cluster.list_changes("member")] == ["remove", "add", "promote"]
-    assert not cluster.list_changes("API")
     assert list_moves(cluster)[1][1].startswith("/var/lib/etcd/member-replaced-20")
     assert "- /var/lib/etcd on masternode3 is a separate mount" in user.output
-
-
-def test_other_hosts_confirm_that_the_member_is_down_when_there_is_no_api(simulate):
-    cluster, etcdtui = simulate(planned(GONE), has_operator=False, api=False)
-    user = make_user().leave_at("host", StepState.WAITING)
-    etcdtui.run(etcdtui.prepared, user)
-    assert "is down according to" in user.messages["right one"]
-    assert "from masternode2" in user.messages["right one"] and list_removed_ids(cluster) == ["a3"]
 
 
 @pytest.mark.parametrize(
@@ -261,16 +243,6 @@ def test_steps_describe_how_to_undo_their_changes_and_what_a_stop_leaves(simulat
     assert "guard stays off" in notes["guard off"] and "guard stays off" in notes["guard on"]
     assert "Once removed" in notes["remove"] and "has started continues" in notes["machine old"]
     assert "has been requested is still created" in notes["machine new"]
-
-
-def test_replacement_journaled_by_an_older_version_moves_the_data_to_the_path_it_planned(simulate):
-    plan = simulate(planned(CRASHING))[1].prepared
-    run = record_plan(plan)
-    (member,) = run.parameters["members"]
-    assert member.pop("beside")
-    old_step = rebuild_procedure(run).get_step("aside")
-    assert old_step.argv[-1] == f"/var/lib/etcd/member-replaced-{member['stamp']}"
-    assert plan.get_step("aside").argv[-1] == f"/var/lib/etcd-replaced-{member['stamp']}"
 
 
 # -- The backup

@@ -6,14 +6,10 @@ import pytest
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import BARE_METAL_HOSTS
-from etcdtui.model.membership.members import Member
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.states import StepState
-from tests.sim.etcd import Quorum
 from tests.sim.faults import inject
 from tests.support.procedures import bare_metal
 from tests.support.procedures.replacements import (
-    CRASHING,
     assert_replaced,
     get_refusal,
     list_keys,
@@ -56,8 +52,7 @@ def test_plan_stores_the_order_and_the_new_machine_names_of_both_members(simulat
     assert fourth not in second.members and first.stamp != second.stamp
     assert (second.final_voter_count, second.final_failure_tolerance) == (5, 2)
     names = [decision.platform.successor["metadata"]["name"] for decision in (first, second)]
-    assert names == ["prod-master-5", "prod-master-6"] and "masternode5=" not in first.initial_cluster
-    assert "masternode4=" in second.initial_cluster and "masternode5=" in second.initial_cluster
+    assert names == ["prod-master-5", "prod-master-6"]
 
 
 @pytest.mark.parametrize(
@@ -77,30 +72,6 @@ def test_replacement_is_refused_unless_both_are_marked_and_it_starts_with_the_fi
 ):
     refusal = get_refusal(simulate(lose_two_of_five, size=5)[1], ReplaceRequest(member_id, marked))
     assert refusal.code is code and text in refusal.message
-
-
-def test_first_member_is_replaced_alone_if_etcd_can_add_a_member_while_another_is_down(simulate, monkeypatch):
-    def add_member(quorum, member_id, peer_url, *, learner):
-        quorum.commit(members=(*quorum.state.members, Member(member_id, "", (peer_url,), learner=learner)))
-
-    cluster, etcdtui = simulate(size=5, has_operator=False, api=False)
-    inject(cluster, CRASHING, "masternode4", "masternode5")
-    assert "etcd 3.5.14 adds no member" in get_refusal(etcdtui, ReplaceRequest(0xA4, (0xA4,))).message
-    keys = list_keys(etcdtui.plan(ReplaceRequest(0xA4, BOTH)))
-    assert keys.index("remove 2") < keys.index("add") < keys.index("add 2")
-    cluster.etcd.version = "3.5.30"
-    etcdtui.kill()  # it remembers the version of the members that are down
-    etcdtui.start()
-    monkeypatch.setattr(Quorum, "add_member", add_member)  # the simulation has only the rule of 3.5.14
-    refusal = get_refusal(etcdtui, ReplaceRequest(0xA5, BOTH))
-    assert "masternode5 follows once masternode4 is replaced" in refusal.message
-    files = cluster.hosts["masternode4"].files
-    user = make_user().at("start", StepState.WAITING, lambda: files.move(*cluster.changes[0][:1:-1]))
-    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA4, BOTH)), user)
-    assert [change[3] for change in cluster.list_changes("member")] == ["remove", "add", "promote"]
-    assert "checked masternode1, masternode2 and masternode3" in user.messages["remove"]
-    assert "1 other member had already failed" in user.messages["whole"]
-    assert "All 4 members hold identical keys" in user.messages["hash"]
 
 
 @pytest.mark.tier("ci")

@@ -221,14 +221,6 @@ def test_guard_that_never_reports_a_refusal_is_not_relied_on(simulate):
 
 
 @CI
-def test_run_of_release_0_8_with_the_guard_off_states_its_outage_and_ends_with_the_guard_on(simulate):
-    cluster, etcdtui = simulate(planned(OFF, "remove", guard_off=True))
-    assert cluster.is_guard_off and etcdtui.prepared.outage
-    assert etcdtui.resume(etcdtui.prepared, make_user()).ending is Ending.DONE
-    assert_complete(cluster)
-
-
-@CI
 def test_second_voter_of_a_cluster_with_one_needs_the_phrase(simulate):
     cluster, etcdtui = simulate()
     for name in ("masternode2", NODE_3):
@@ -248,14 +240,6 @@ def test_status_and_the_wait_say_to_turn_on_a_guard_that_was_turned_off_beside_a
     user = make_user()
     user.when(lambda event: GUARD_ON_COMMAND in getattr(event, "awaiting", ""), lambda: user.run.leave())
     etcdtui.resume(etcdtui.prepared, user)
-
-
-@CI
-def test_run_of_release_0_8_does_not_ask_to_turn_the_guard_off_again(simulate):
-    cluster, etcdtui = simulate(planned(OFF, "guard off", guard_off=True))
-    cluster.set_quorum_guard(off=False)
-    outage = watch_quorum(cluster)
-    assert etcdtui.resume(etcdtui.prepared, make_user()).ending is Ending.DONE and not outage
 
 
 @CI

@@ -14,7 +14,6 @@ from etcdtui.model.cluster.platform import (
 )
 from etcdtui.procedures.engine.procedure import WARNING_FACT
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
-from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
@@ -36,7 +35,6 @@ from tests.support.procedures.replacements import (
     planned,
 )
 from tests.support.procedures.step_checks import find_step_refusals
-from tests.support.records import record_plan
 from tests.support.tiers import parametrize_by_tier
 
 SECRET_NAMES = [f"etcd-{kind}-masternode3" for kind in ("peer", "serving", "serving-metrics")]
@@ -137,18 +135,6 @@ def test_old_node_that_is_ready_again_is_kept_and_the_wait_for_the_new_one_names
     boot_old_host(cluster)
     result = plan.get_step("old node").already_done(etcdtui.monitor)
     assert result.allowed and "plan again" in result.facts[WARNING_FACT]
-
-
-@pytest.mark.parametrize("machines", ["api", "none"])
-def test_replacement_journaled_by_an_older_version_resumes_with_its_original_steps(simulate, machines):
-    record = record_plan(simulate(planned(GONE, guard_off=True), machines=machines)[1].prepared)
-    del record.parameters["members"][0]["platform"]["node_uid"]
-    deletion = next(step for step in record.steps if step.key == "old node")
-    steps = [step for step in record.steps if step.key not in ("old node", "static pods")]
-    if machines == "none":
-        steps.insert([step.key for step in steps].index("scale"), deletion)
-    older = replace(record, steps=tuple(steps))
-    assert list_keys(rebuild_for_resume(older)) == list_keys(older)
 
 
 @pytest.mark.parametrize(

@@ -7,13 +7,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdtui.errors import Forbidden, InvalidObject, NotAllowed
+from etcdtui.errors import Forbidden, InvalidObject, NotAllowed, Unreachable
+from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import MACHINES
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import OperatorMemberReport
 from etcdtui.model.cluster.probes.probe import ConnectionAttempt, HealthResponse, MemberProbeResult, Port
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.registry import rebuild_procedure
 from etcdtui.procedures.replace.checks import check_others_healthy
@@ -408,3 +411,27 @@ def test_stale_view_is_refreshed_instead_of_refusing_the_plan(simulate):
     _, etcdtui = simulate(planned(GONE))
     stale_view = age_member_list(etcdtui.wait(60))
     assert "remove" in list_keys(etcdtui.operations.plan(REQUEST, stale_view))
+
+
+@pytest.mark.parametrize(
+    ("fault", "api", "reason"),
+    [(CRASHING, True, "the cluster has no etcd operator"), (GONE, False, "no host shows a sign of an etcd")],
+)
+def test_cluster_without_an_operator_is_refused_and_no_step_proposes_its_plan(simulate, fault, api, reason):
+    cluster, etcdtui = simulate(has_operator=False, api=api)
+    inject(cluster, fault, NODE_3)
+    refusal = get_refusal(etcdtui)
+    assert refusal.code is Refusal.MANAGED_ELSEWHERE and reason in refusal.message
+    first = assess_cluster(diagnose_members(etcdtui.monitor)).next_steps[0]
+    steps = [first, *filter(None, [first.fallback])]
+    assert all(step.kind is not NextStepKind.REPLACE for step in steps)
+    assert refusal.hint in steps[-1].message
+
+
+@pytest.mark.parametrize("error", [Forbidden("Not for this login."), Unreachable("No answer.")], ids=repr)
+def test_operator_that_cannot_be_read_is_refused_but_not_called_absent(simulate, error):
+    cluster, etcdtui = simulate(planned(CRASHING))
+    cluster.api.errors["get", "etcds"] = error
+    etcdtui.wait(60)
+    refusal = get_refusal(etcdtui)
+    assert refusal.code in (Refusal.NO_ACCESS, Refusal.NO_API) and "no etcd operator" not in refusal.message

@@ -13,7 +13,7 @@ from etcdtui.model.findings.finding import Severity
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.diagnoses import diagnose_members
-from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject, lose_node_in_update
@@ -157,16 +157,6 @@ def test_login_that_may_not_pause_the_pool_is_refused_before_any_change(simulate
     cluster.api.errors["patch", "machineconfigpools"] = Forbidden("This login may not patch the pools.")
     with pytest.raises(NotAllowed, match="patch machineconfigpools"):
         etcdtui.plan(REQUEST)
-
-
-@CI
-def test_run_of_a_release_that_left_no_mark_still_resumes_its_pool(simulate):
-    cluster, etcdtui = simulate(lose_first_node_of_update)
-    prepared = etcdtui.prepared
-    plan = build(prepared.id, prepared.cluster, replace(prepared.decision, pause_mark=""))
-    assert plan.get_step("pause pool").argv[-1] == '{"spec": {"paused": true}}'
-    etcdtui.run(plan, make_user().kill_at("old node", StepState.DONE))
-    assert etcdtui.resume(plan, make_user()).ending is Ending.DONE and not cluster.is_pool_paused
 
 
 @CI

@@ -70,10 +70,6 @@ class Inquiry:
             shutil.rmtree(self._directory)
             shutil.copytree(self._saved_files, self._directory)
 
-    @property
-    def has_api(self):
-        return self._cluster.has_operator
-
     def run(self, command, **options):
         with self._open_copy() as cluster:
             return run_command(cluster, self._directory, command, **options)
@@ -230,7 +226,7 @@ def _ask_from_elsewhere(inquiry):
     for command in (f"maintenance {NODE_2}", "defrag --dry-run"):
         output = inquiry.run(f"{command} --json --cluster prod", has_neighbour=True)
         yield f"{command} names", bool(output.error) or '"cluster": "prod"' in output.stdout, True
-    for flag in ("--cluster prod", f"--ssh core@{NODE_1}", *["--context prod"] * inquiry.has_api):
+    for flag in ("--cluster prod", f"--ssh core@{NODE_1}", "--context prod"):
         listing = inquiry.run(f"backups --json {flag}", has_neighbour=True).json
         yield f"backups {flag} names", listing["cluster"], "prod"
         yield f"backups {flag}", _select_own_stamps(listing["backups"]), inquiry.stamps

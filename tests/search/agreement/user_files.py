@@ -30,9 +30,9 @@ def _format_entry(cluster, directory):
         "[clusters.prod]",
         f"hosts = {json.dumps([f'core@{name}' for name in cluster.hosts])}",
         f'backups.directory = "{directory / "backups"}"',
+        'kubeconfig = ""',
+        'context = "prod"',
     ]
-    if cluster.has_operator:
-        lines += ['kubeconfig = ""', 'context = "prod"']
     if (store := directory / STORE_NAME).exists():
         lines += [
             "[[clusters.prod.stores]]",

@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from tests.search.case import Conduct, Departure, Kubeconfig, LaterFault, Login, Occurrence, Person
 from tests.search.generation import draw_weighted
-from tests.search.starts import STARTS
 
 CONDUCT_SHARE = 0.3  # of the cases
 OTHER_CLUSTER_SHARE = 0.25  # of those, where a kubeconfig is used beside SSH
@@ -19,7 +18,7 @@ _HOURS = (1, 72, 72, 336)
 def draw_conduct(case, share=CONDUCT_SHARE):
     """Return the case as it is, or with a conduct in place of its events, which mostly stop a run early."""
     chance = random.Random(f"conduct {case.seed}")
-    if chance.random() >= share or not STARTS[case.start].cluster.get("has_operator", True):
+    if chance.random() >= share:
         return case
     departures = dict(_DEPARTURES)
     if case.start.startswith((*_RESTORES, "undo", "replace")):

@@ -94,7 +94,7 @@ def _start_monitor(snapshot, cluster, withheld):
     nas = snapshot.directory / "nas"
     stores = (ConfiguredStore("nas", partial(DirectoryStore, "nas", nas)),) if nas.exists() else ()
     locations = BackupLocations("prod", snapshot.directory / "backups", stores=stores)
-    config = ClusterConfig("prod", kubeconfig="kubeconfig" if cluster.has_operator else None)
+    config = ClusterConfig("prod", kubeconfig="kubeconfig")
     earlier = get_reference(snapshot.earlier, Command.STATUS).view if withheld else None
     return WithholdingMonitor(
         cluster, cluster.scheduler.start_process(), config, locations, withheld, earlier

@@ -101,7 +101,7 @@ def _summarize(cluster):
         for host in cluster.hosts.values()
     )
     state, objects = cluster.state, ()
-    if state is not None and cluster.has_operator:
+    if state is not None:
         objects = (
             *(
                 tuple((name, "deletionTimestamp" in item["metadata"]) for name, item in items)

@@ -40,10 +40,6 @@ def swap_cluster(situation):
     change_state(situation, cluster_id=0xC2)
 
 
-def install_operator(situation):
-    situation.cluster.has_backup_script = True
-
-
 def answer_probe(situation):
     """The member answers one host, although the view still shows it as down."""
     probe = situation.monitor.probe_member(situation.decision.members[0].target.id, None)
@@ -76,10 +72,6 @@ def reassign_machine(situation):
 
 def rejoin_member(situation):
     add_member(situation, NODE_3, situation.hosts[NODE_3].peer_url)
-
-
-def add_other_learner(situation):
-    add_member(situation, "masternode7", "https://192.168.50.16:2380")
 
 
 def expect_more_nodes(situation):
@@ -170,7 +162,7 @@ BLOCKED_SUCCESSOR = {
 }
 CRASHING = WITH_OPERATOR | {
     "guard off": REMOVAL_BLOCKERS,
-    "remove": (*REMOVAL["remove"], turn_guard_on),
+    "remove": (*REMOVAL["remove"], turn_guard_on, move_data_back),
     "right one": (*REMOVAL["right one"], delete_images),
     "redeploy": (fail_second_member,),
     "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE, lose_api, save_manifest_copy),
@@ -187,15 +179,6 @@ SURPLUS = REMOVAL | {
     "manifest": (swap_cluster,),
     "right one": (*REMOVAL["right one"], expect_more_nodes),
     "remove": (*REMOVAL["remove"], expect_more_nodes, lose_backups, lose_backup_location),
-}
-WITHOUT_OPERATOR = {
-    "state": (make_read_only,),
-    "right one": (swap_cluster, answer_probe, make_read_only, delete_images),
-    "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host, move_data_back),
-    "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE, save_manifest_copy),
-    "aside": CRASHING["aside"],
-    "add": (swap_cluster, fail_second_member, add_other_learner, install_operator),
-    "promote": (fail_second_member,),
 }
 EXCHANGE = {
     "state": (fail_second_member,),
@@ -250,19 +233,6 @@ def remove_surplus_member(cluster, etcdtui):
     return etcdtui.plan(ReplaceRequest(member.id))
 
 
-def replace_without_operator(cluster, etcdtui):
-    """This etcd would add a learner although another of its five members has failed."""
-    cluster.etcd.version = "3.6.11"
-    inject(cluster, "wal", NODE_3, settle_seconds=10)
-    etcdtui.wait(60)
-    return etcdtui.plan(ReplaceRequest(0xA3))
-
-
-def start_new_member(user, cluster):
-    user.at("start", StepState.WAITING, lambda: cluster.hosts[NODE_3].install("etcd", 7))
-
-
-PLAIN_ETCD = {"size": 5, "has_operator": False, "api": False, "host_api": False}
 SCENARIOS = (
     Scenario(replace_lost_machine, LOST_MACHINE, tier="ci"),
     Scenario(replace_beside_update_and_strict_guard, BLOCKED_SUCCESSOR, tier="ci"),
@@ -270,5 +240,4 @@ SCENARIOS = (
     Scenario(exchange_member, EXCHANGE, tier="ci"),
     Scenario(replace_node_without_member_or_machine, WITHOUT_MEMBER, {}, power_off_host, tier="ci"),
     Scenario(remove_surplus_member, SURPLUS),
-    Scenario(replace_without_operator, WITHOUT_OPERATOR, PLAIN_ETCD, start_new_member, tier="ci"),
 )

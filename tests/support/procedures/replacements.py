@@ -1,12 +1,10 @@
 """The replacement of masternode3 on the simulated cluster: states to start from, and what to check."""
 
 import functools
-from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.object_store import MACHINES
-from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
-from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_3
 from tests.sim.faults import inject
@@ -21,26 +19,13 @@ def make_user():
     return User(takes_backup=False)
 
 
-def with_guard_off(plan):
-    """Return the plan of release 0.8.0, which turned the quorum guard off for a lost host too."""
-    members = tuple(
-        replace(
-            member,
-            platform=replace(member.platform, guard=not member.platform.enables_guard, keeps_guard=False),
-        )
-        for member in plan.decision.members
-    )
-    procedure = build(plan.id, plan.cluster, replace(plan.decision, members=members))
-    return prepend_debug_pod_steps(procedure, plan.debug_pods)
-
-
 @functools.cache
-def planned(fault, left_after="", *, guard_off=False):
+def planned(fault, left_after=""):
     """Return a ``prepare`` that plans the replacement, and runs it up to and including ``left_after``."""
 
     def prepare(cluster, etcdtui):
         inject(cluster, fault, NODE_3)
-        plan = with_guard_off(etcdtui.plan(REQUEST)) if guard_off else etcdtui.plan(REQUEST)
+        plan = etcdtui.plan(REQUEST)
         if left_after:
             etcdtui.run(plan, make_user().leave_at(left_after, StepState.DONE))
         return plan
@@ -86,7 +71,7 @@ def assert_replaced(cluster, etcdtui, removed_ids=("a3",), size=3):
     assert list_removed_ids(cluster) == list(removed_ids)
     assert len(cluster.voting_hosts) == len(cluster.state.members) == size
     assert not cluster.lock_holders and not etcdtui.operations.list_guard_reminders()
-    assert not (cluster.has_operator and cluster.is_guard_off)
+    assert not cluster.is_guard_off
 
 
 def distort_views(etcdtui, change):

@@ -110,13 +110,7 @@ def test_member_ids_are_passed_in_hexadecimal():
     )
 
 
-def test_member_add_and_promote_commands_support_learners():
-    argv = commands.make_member_add_command(ACCESS, "m4", ["https://10.0.0.4:2380"], learner=True)
-    assert argv[-5:] == ("member", "add", "m4", "--peer-urls=https://10.0.0.4:2380", "--learner")
-    assert (
-        commands.make_member_add_command(ACCESS, "m4", ["https://10.0.0.4:2380"], learner=False)[-1]
-        != "--learner"
-    )
+def test_member_promote_command_names_the_member_in_hexadecimal():
     assert commands.make_member_promote_command(ACCESS, 0xABC)[-3:] == ("member", "promote", "abc")
 
 

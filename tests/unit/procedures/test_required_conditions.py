@@ -53,7 +53,7 @@ HOSTS = BareMetalDecision(
     unused_secrets={"unused": "8"},
 )
 PLATFORMS = (
-    PlatformDecision(),  # the defaults of the oldest records
+    PlatformDecision(),
     FULL_PLATFORM,
     replace(FULL_PLATFORM, needs_power_off=True, size=2),
     replace(FULL_PLATFORM, bare_metal=HOSTS),
@@ -79,7 +79,7 @@ def test_replacement_is_rebuilt_whatever_its_decision_combines(case):
     targets = (members[2], Member(NO_MEMBER_ID, "node3"))
     for target, base, rebuild, operator in product(targets, PLATFORMS, MachineReplacement, (False, True)):
         if case is ReplacementCase.EXCHANGE and not base.machine:
-            continue  # older records have no exchange
+            continue  # it needs the old Machine
         platform = replace(base, rebuild=rebuild, operator=operator)
         removal = PlannedCommand("node1", ("etcdctl",))
         decision = ReplaceDecision(1, target, members, case, "stamp", "node3", Layout(), removal, platform)

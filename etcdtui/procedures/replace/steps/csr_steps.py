@@ -46,13 +46,12 @@ def make_pending_request_check(decision: ReplaceDecision) -> Check:
 
 
 def _make_approver(decision: ReplaceDecision) -> CsrApprover:
-    admitting_keys = ("csr client", "csr serving") if decision.merges_questions else ()
     return CsrApprover(
         get_expected_nodes=lambda api, _: list_expected_nodes(decision, api),
         get_api_path=lambda api: _get_csr_path(decision),
         nodes_description="the new host",
         make_question=partial(_format_question, decision),
-        admitting_steps=[decision.format_step_key(key) for key in admitting_keys],
+        admitting_steps=[decision.format_step_key(key) for key in ("csr client", "csr serving")],
     )
 
 

@@ -40,15 +40,11 @@ def make_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
         csr_steps.make_approval_step(decision, "csr serving", "Approve the host's serving certificate"),
         _make_node_ready_step(decision),
     ]
-    if decision.platform.rebuild is MachineReplacement.BY_HAND:
-        steps += node_steps.make_late_node_deletion_steps(decision)
     return tuple(replace(step, phase=_choose_phase(decision)) for step in steps)
 
 
 def _choose_phase(decision: ReplaceDecision) -> str:
     platform = decision.platform
-    if not platform.operator:
-        return ""
     if (
         platform.rebuild is not MachineReplacement.BY_HAND
         or platform.existing_host
@@ -116,7 +112,7 @@ def _make_wait_step(key: str, title: str, explanation: str, verify: Check) -> St
 def _check_csr_pending_or_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that a certificate request is pending or that the node is Ready."""
     ready = _check_new_node(decision, context)
-    if ready.allowed or not decision.platform.operator:
+    if ready.allowed:
         return ready
     pending = csr_steps.make_pending_request_check(decision)(context)
     if pending.allowed:
@@ -139,8 +135,7 @@ def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckR
     view = context.view()
     state = _check_new_node(decision, context)
     nodes = view.platform.nodes
-    is_deleted_later = decision.platform.node_uid is None or decision.keeps_node_for_successor
-    if not state.allowed or isinstance(nodes, Unknown) or is_deleted_later:
+    if not state.allowed or isinstance(nodes, Unknown) or decision.keeps_node_for_successor:
         return state
     # The old host may have registered its node again before it was powered off.
     other_names = [node.name for node in nodes if node.name != decision.target.name]
@@ -150,13 +145,7 @@ def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckR
 
 def _check_new_node(decision: ReplaceDecision, context: StepContext) -> CheckResult:
     """Check that there is a Ready control plane node that does not belong to a remaining member."""
-    view = context.view()
-    if not decision.platform.operator:
-        host = next((candidate for candidate in view.hosts if candidate.name == decision.host), None)
-        if host is not None and host.link.problem is None and host.link.read_at is not None:
-            return CheckResult(True, f"{decision.host} answers {host.access_method.via_phrase}.")
-        return CheckResult(False, f"{decision.host or decision.name} does not answer yet.")
-    nodes = view.platform.nodes
+    nodes = context.view().platform.nodes
     if isinstance(nodes, Unknown):
         return CheckResult(False, describe_api_wait(nodes))
     new_nodes = [node for node in nodes if node.name not in decision.other_node_names and not node.deleting]

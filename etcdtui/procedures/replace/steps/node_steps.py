@@ -54,7 +54,7 @@ STATIC_PODS_TIMEOUT_SECONDS = 1800.0  # the API servers restart one after anothe
 _OTHER_OPERATORS = tuple(name for name in CONTROL_PLANE_OPERATORS if name != "etcd")
 
 
-def make_early_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
+def make_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build the step that deletes the old Node, unless there is none to delete.
 
     It comes after the member's removal, and before the secrets.
@@ -80,14 +80,6 @@ def make_blocking_node_steps(decision: ReplaceDecision) -> Iterator[Step]:
             effects=Effect.DELETES_OTHER_NODE,
             subjects=frozenset({decision.target, other.target}),
         )
-
-
-def make_late_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """Build the step that deletes the old Node after the new host has joined. Only older journals have it."""
-    if decision.platform.node_uid is not None:
-        return ()
-    explanation = "If the new host has another name, every rollout waits for the old node."
-    return (_make_node_deletion_step(decision, explanation),)
 
 
 def _make_node_deletion_step(decision: ReplaceDecision, explanation: str) -> Step:
@@ -136,7 +128,7 @@ def _check_old_node_gone(context: StepContext, decision: ReplaceDecision) -> Che
 
 
 def _advise_on_ready_node(decision: ReplaceDecision) -> str:
-    if decision.platform.node_uid is None or decision.platform.machine:
+    if decision.platform.machine:
         return ""
     return "To rebuild its host after all, power it off, abandon this run and plan again."
 
@@ -144,9 +136,6 @@ def _advise_on_ready_node(decision: ReplaceDecision) -> str:
 @deferred
 def check_node_unused(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that no new member runs on the old Node, if that is still to be deleted."""
-    # Older runs delete it after the new host has joined, which may have the old address.
-    if decision.platform.node_uid is None:
-        return CheckResult(True, "The old node is deleted only if it is not Ready.")
     unused = check_not_rejoined(decision, context.view())
     if unused.allowed:
         return unused

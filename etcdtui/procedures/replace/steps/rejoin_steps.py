@@ -1,18 +1,15 @@
-"""Steps from adding the new member until it votes, and the final health checks."""
+"""The wait until the new member votes, and the final health checks."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from functools import partial
 
 from etcdtui.advice_text import Advice, ShellCommand
-from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.etcd import stderr_causes
-from etcdtui.etcd.commands import make_member_promote_command
+from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
 from etcdtui.guidance.hints import cite_hint
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
@@ -21,19 +18,13 @@ from etcdtui.model.cluster.storage.key_hashes import HashVerdict
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.obstacles.obstacle import Action
-from etcdtui.model.planning.member_removal import check_member_addition
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.cluster_checks import describe_api_wait
-from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
-from etcdtui.procedures.engine.effects import Effect
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import (
-    Gate,
     Goal,
-    HostCommand,
     LocalWork,
-    ManualTask,
     Reporter,
     Step,
     StepContext,
@@ -46,17 +37,13 @@ from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.replace import checks
-from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, NEW_MEMBER_PHASE
-from etcdtui.procedures.states import GateKind
-from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_count, join_with_and, sanitize
 
 # Seconds for an image pull, a snapshot over the network, and a rollout on every host.
 SCALE_UP_TIMEOUT = 900.0
 CLUSTER_HEALTH_TIMEOUT = 900.0
-CATCH_UP_TIMEOUT = 300.0  # seconds for a member that the user starts to catch up
-PROMOTION_TIMEOUT = 120.0  # seconds for a promoted learner to show as a healthy voter
 USUAL_LEARNER_SILENCE_SECONDS = 60.0  # etcd's first attempt to publish itself may time out
 MAX_HASH_ATTEMPTS = 3
 RETRY_INTERVAL = 1.0  # seconds between two attempts
@@ -102,78 +89,6 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
     )
 
 
-def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """Build the steps for a cluster without an operator.
-
-    They add the member, let the user start it, wait until it has caught up, and promote it.
-    """
-    learner_note = " and starts as a learner, without a vote" if decision.learner else ""
-    check_added = _check_member_added(decision)
-    steps = [
-        Step(
-            key="add",
-            title=f"Add {decision.name} as a member",
-            explanation=f"It gets a new ID{learner_note}. Do not start it before it has been added.",
-            action=HostCommand(decision.add.argv, explain=_make_add_error_explainer(decision)),
-            effects=Effect.ADDS_MEMBER,
-            host=decision.add.host,
-            gate=Gate(
-                GateKind.CONFIRM,
-                prompt=f"Add {decision.name} as a new member?",
-                facts=(("Address", join_with_and(decision.target.peer_urls)),),
-                action="Add",
-            ),
-            prechecks=(_check_addition_allowed(decision),),
-            already_done=check_added,
-            goal=Goal(check_added),
-            cancel_note=f"Once added, {decision.name} must be started, or removed again.",
-            changes=(
-                StepChange(
-                    f"{decision.name} is added as a new member", "etcdctl member remove, with its new ID"
-                ),
-            ),
-            skippable=False,
-        ),
-        Step(
-            key="start",
-            title=f"Start etcd on {decision.name}",
-            explanation=f"Start it with an empty {decision.layout.resolve(decision.layout.data)} and with "
-            f"ETCD_INITIAL_CLUSTER={decision.initial_cluster} ETCD_INITIAL_CLUSTER_STATE=existing "
-            f"ETCD_NAME={decision.target.name} (or the flags --initial-cluster, --initial-cluster-state and "
-            f"--name in its static pod).{_describe_manifest_reuse(decision)}",
-            action=ManualTask(),
-            host=decision.host,
-            goal=watch_new_member(decision, Goal(_check_member_caught_up(decision), CATCH_UP_TIMEOUT)),
-            cancel_note=f"{decision.name} is a member but is not running. Start it or remove it soon.",
-        ),
-    ]
-    if decision.learner:
-        steps.append(
-            Step(
-                key="promote",
-                title=f"Promote {decision.name} to voting member",
-                explanation="A learner has no vote. It is promoted once it has caught up with the leader.",
-                action=LocalWork(_promote_learner(decision)),
-                effects=Effect.ADDS_MEMBER,
-                already_done=check_new_voter(decision),
-                goal=watch_new_member(decision, Goal(check_new_voter(decision), PROMOTION_TIMEOUT)),
-                cancel_note="It stays a learner.",
-                changes=(StepChange(f"{decision.name} becomes a voting member"),),
-                skippable=False,
-            )
-        )
-    return tuple(steps)
-
-
-def _describe_manifest_reuse(decision: ReplaceDecision) -> str:
-    if decision.case is not ReplacementCase.CRASHING:
-        return ""
-    return (
-        f" Its manifest was kept as {decision.moved_manifest_path}. "
-        f"Add these settings and move it back to {decision.manifest_path}."
-    )
-
-
 def make_health_steps(decision: ReplaceDecision, deleted_secrets: Collection[str] = ()) -> tuple[Step, ...]:
     """Build the final health checks. The operator cannot finish a rollout while another member is down."""
     health_goal = Goal(_check_cluster_healthy(decision), CLUSTER_HEALTH_TIMEOUT)
@@ -211,7 +126,7 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
     view = context.view()
     rows = list_new_members(decision, view)
     if not rows:
-        obstacles = (_describe_blocking_members(decision, view), _describe_api_progress(decision, view))
+        obstacles = (_describe_blocking_members(view), _describe_api_progress(decision, view))
         return CheckResult(False, Advice("No new member yet.", *obstacles))
     if len(rows) > 1 + len(decision.replaced_later) + decision.missing_voter_count:
         names = join_with_and([f"{new_row.member.label} ({new_row.member.hex_id})" for new_row in rows])
@@ -246,11 +161,11 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
     )
 
 
-def _describe_blocking_members(decision: ReplaceDecision, view: ClusterView) -> str:
+def _describe_blocking_members(view: ClusterView) -> str:
     """Describe the unhealthy members that keep the operator from adding a new one."""
     obstacles = Intent(Action.ROLL_OUT).list_obstacles(view)
     names = [obstacle.reason for obstacle in obstacles if obstacle.is_blocking and obstacle.member_ids]
-    if not names or not decision.platform.operator:
+    if not names:
         return ""
     return f"The etcd operator adds no member while one is unhealthy: {join_with_and(names)}."
 
@@ -263,98 +178,18 @@ def _describe_api_progress(decision: ReplaceDecision, view: ClusterView) -> str:
     """Describe the new member's progress according to the API: its pod and the rollout."""
     facts = view.platform
     if isinstance(facts.pods, Unknown):
-        expects_api = decision.platform.operator and view.api_configured
-        return describe_api_wait(facts.pods) if expects_api else ""
+        return describe_api_wait(facts.pods) if view.api_configured else ""
     messages = []
     remaining_names = decision.other_node_names
     for pod in facts.pods:
-        # With an operator, the step itself describes the pods that are not ready.
-        if pod.node not in remaining_names and (pod.is_ready or not decision.platform.operator):
+        # The step itself describes the pods that are not ready.
+        if pod.node not in remaining_names and pod.is_ready:
             waiting = f", {pod.waiting}" if pod.waiting else ""
             messages.append(f"Pod {pod.name} {pod.ready}/{pod.containers}{waiting}.")
     rollout = facts.seen_etcd_operator.find_condition("NodeInstallerProgressing")
     if rollout is not None and rollout.status == "True":
         messages.append(f"Rollout: {sanitize(rollout.message, 120)}.")
     return Advice(*messages)
-
-
-@precheck(Refusal.QUORUM_AT_RISK)
-def _check_addition_allowed(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    return check_member_addition(context.view(), learner=decision.learner, now=context.now())
-
-
-@deferred
-def _check_member_added(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    rows = list_new_members(decision, context.view())
-    same_address = [row for row in rows if set(row.member.peer_urls) & set(decision.target.peer_urls)]
-    if not same_address:
-        return CheckResult(False, f"{decision.name} is not in the member list yet.")
-    return CheckResult(
-        True, f"{decision.name} is in the member list again, as {same_address[0].member.hex_id}."
-    )
-
-
-def _make_add_error_explainer(decision: ReplaceDecision) -> Callable[[int, str], str]:
-    """Return a function that turns etcd's known errors about adding a member into messages."""
-
-    def explain_error(status: int, output: str) -> str:
-        if "unhealthy cluster" in output:
-            return (
-                "etcd refused the new member because another member has been connected for less than 5 s. "
-                "Nothing was changed."
-            )
-        if "Peer URLs already exists" in output:
-            urls = join_with_and(decision.target.peer_urls)
-            return f"{urls} is already in the member list. Try again; the retry checks the list first."
-        problem = stderr_causes.find_cause(output)
-        return f"{decision.name} was not added: {problem.message}." if problem else ""
-
-    return explain_error
-
-
-@deferred
-def _check_member_caught_up(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    """Check that the new member has started and caught up. Whether it votes is checked later."""
-    verdict = check_new_voter(decision)(context)
-    rows = list_new_members(decision, context.view())
-    if rows and rows[0].member.started and rows[0].is_current:
-        return CheckResult(True, verdict.reason)
-    return verdict
-
-
-@deferred_work
-def _promote_learner(context: StepContext, report: Reporter, decision: ReplaceDecision) -> CheckResult:
-    """Promote the new learner. Retries until it has caught up, an unknown error occurs, or the user stops."""
-    last_message = ""
-    while not report.cancelled.wait(RETRY_INTERVAL):
-        rows = list_new_members(decision, context.view())
-        if not rows:
-            return CheckResult(False, f"{decision.name} is not in the member list any more.")
-        member = rows[0].member
-        if not member.learner:
-            return CheckResult(True, f"{member.label} is voting.")
-        try:
-            host, access = context.find_etcdctl(decision.host)
-            argv = make_member_promote_command(access, member.id)
-            report.check_before_change()
-            EtcdctlClient(context.runner(host), access).run(f"promote {member.label}", argv)
-        except Unreachable as exc:
-            message = f"{exc.message} Waiting for a host that can run etcdctl."
-        except EtcdctlFailed as error:
-            # A learner that lags and a known problem of access or quorum are both worth waiting for.
-            if "in sync" not in error.reason and error.cause is None:
-                return CheckResult(False, error.message)
-            message = f"Not yet: {error.reason}{_format_lag(rows[0])}."
-        else:
-            return CheckResult(True, f"{member.label} ({member.hex_id}) was promoted via {host}.")
-        last_message = _report_if_changed(report, last_message, message)
-    return CheckResult(False, f"{decision.name} is still a learner.")
-
-
-def _report_if_changed(report: Reporter, previous: str, message: str) -> str:
-    if message != previous:
-        report.log(message)
-    return message
 
 
 @deferred

@@ -55,10 +55,8 @@ def find_alias(view: ClusterView, host: str, node: str) -> str:
 
 @deferred
 def check_same_host(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    host, node = decision.host, decision.target.name
-    alias = find_alias(context.view(), host, node) if decision.hostname is None else decision.hostname
     try:
-        return check_host_identity(host, node, alias)(context)
+        return check_host_identity(decision.host, decision.target.name, decision.hostname or "")(context)
     except Unreachable as exc:
         return _refuse_unreachable_host(decision, exc)
 

@@ -13,12 +13,11 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView
 from etcdtui.model.membership.members import Member, MemberList
-from etcdtui.model.planning.member_removal import assess_member_removal, check_member_addition
+from etcdtui.model.planning.member_removal import assess_member_removal
 from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.readings import Reading
 from tests.support.clusters.views import (
     NOW,
-    make_api_reading,
     make_down_endpoint,
     make_endpoint,
     make_leaderless_endpoint,
@@ -69,17 +68,6 @@ def make_cluster(*states: str, **changes: object) -> ClusterView:
         query_host_count=len(states),
     )
     return replace(view, **changes)
-
-
-def with_version(view: ClusterView, version: str) -> ClusterView:
-    endpoints = (
-        replace(
-            e,
-            status=replace(e.status, value=replace(e.status.value or make_member_status(1), version=version)),
-        )
-        for e in view.endpoints
-    )
-    return replace(view, endpoints=tuple(endpoints))
 
 
 CLUSTERS = st.lists(st.sampled_from(STATES), min_size=1, max_size=9)
@@ -144,26 +132,10 @@ def test_only_the_first_of_several_selected_members_can_be_removed(states, marks
 
 
 @given(CLUSTERS, st.floats(5.01, 1e6), st.data())
-def test_no_member_can_be_removed_or_added_while_the_cluster_status_is_stale(states, late, data):
+def test_no_member_can_be_removed_while_the_cluster_status_is_stale(states, late, data):
     view = make_cluster(*states)
     target = 0xA1 + data.draw(st.integers(0, len(states) - 1))
     assert not assess_member_removal(view, target, now=NOW + late).allowed
-    assert not check_member_addition(with_version(view, "3.5.30"), now=NOW + late).allowed
-
-
-@given(CLUSTERS, st.booleans(), st.sampled_from(["3.4.23", "3.5.29", "3.5.30", "3.6.10", "3.6.11"]))
-def test_addition_is_allowed_only_if_quorum_and_the_etcd_version_permit_it(states, learner, version):
-    verdict = check_member_addition(with_version(make_cluster(*states), version), learner=learner)
-    voters, healthy_count, has_quorum = count_voters(states)
-    all_healthy = all(s in HEALTHY_STATES or s == "learner" for s in states)
-    if verdict.allowed:
-        assert has_quorum
-        assert all_healthy or version in ("3.5.30", "3.6.11"), "older etcd refuses while one is away"
-        if learner:
-            assert "learner" not in states
-        else:
-            assert 2 * healthy_count > voters + 1 and all_healthy
-    assert f"{healthy_count} of {voters + (not learner)} members are healthy" in verdict.reason
 
 
 def test_failed_member_of_a_three_member_cluster_can_be_removed():
@@ -193,43 +165,14 @@ def test_member_that_just_came_back_does_not_count_toward_quorum_for_five_second
     assert not verdict.allowed and "masternode3 came back less than 5 s ago" in verdict.reason
     # A member that is down can be removed at any time.
     assert assess_member_removal(make_cluster("healthy", "back", "healthy", "down"), 0xA4).allowed
-    assert not check_member_addition(with_version(view, "3.5.14")).allowed
-
-
-def make_five_with_two_failed(version: str, **changes: object) -> ClusterView:
-    """Return five members that run this etcd version, of which the fourth and the fifth have failed."""
-    return with_version(make_cluster("healthy", "healthy", "healthy", "down", "down", **changes), version)
 
 
 FAILED_MEMBER_IDS = (0xA4, 0xA5)
 
 
-def test_two_failed_members_of_five_are_replaced_in_turn_on_newer_etcd():
-    for version in ("3.5.30", "3.6.11"):
-        first = assess_member_removal(make_five_with_two_failed(version), 0xA4, FAILED_MEMBER_IDS)
-        assert first.allowed and "Then replace masternode5." in first.reason
-        second = assess_member_removal(make_five_with_two_failed(version), 0xA5, FAILED_MEMBER_IDS)
-        assert not second.allowed and "follows once masternode4 is replaced" in second.reason
-
-
-@pytest.mark.parametrize(
-    ("view", "component"),
-    [
-        (make_five_with_two_failed("3.5.29"), "etcd 3.5.29"),
-        (make_five_with_two_failed(""), "etcd before 3.5.30 and 3.6.11"),
-        (
-            make_five_with_two_failed("3.5.30", api=make_api_reading(), api_configured=True),
-            "the etcd operator",
-        ),
-        (
-            make_five_with_two_failed("3.5.14", api=make_api_reading(), api_configured=True),
-            "the etcd operator",
-        ),
-    ],
-    ids=["old etcd", "unknown etcd", "operator", "operator and old etcd"],
-)
-def test_both_failed_members_are_removed_first_if_etcd_would_refuse_a_new_member(view, component):
-    because = f"{component} adds no member while a failed one is listed"
+def test_both_failed_members_are_removed_first_because_the_operator_would_add_no_member():
+    view = make_cluster("healthy", "healthy", "healthy", "down", "down")
+    because = "the etcd operator adds no member while a failed one is listed"
     first = assess_member_removal(view, 0xA4, FAILED_MEMBER_IDS)
     assert first.allowed
     after = "masternode5 is removed right after it"
@@ -251,14 +194,6 @@ def test_three_failed_members_of_seven_are_removed_in_the_order_they_were_select
     first, last = assess_member_removal(view, 0xA6, marked), assess_member_removal(view, 0xA7, marked)
     assert "masternode5 and masternode7 are removed right after it" in first.reason
     assert "masternode7 is removed right after masternode6 and masternode5" in last.reason
-
-
-def test_removal_order_is_left_open_until_the_api_has_responded():
-    reason = assess_member_removal(
-        make_five_with_two_failed("3.5.30", api_configured=True), 0xA5, FAILED_MEMBER_IDS
-    ).reason
-    assert "depends on the API, which has not responded yet" in reason
-    assert "is replaced" not in reason
 
 
 def test_next_removal_waits_until_the_new_learner_is_promoted():
@@ -283,7 +218,6 @@ def test_removal_is_refused_in_read_only_mode_or_with_an_unconfirmed_member_list
         "read-only" in assess_member_removal(view, 0xA3).reason
         and not assess_member_removal(view, 0xA3).allowed
     )
-    assert not check_member_addition(view).allowed
     writable = make_cluster("healthy", "healthy", "down")
     listed = writable.members.value
     assert listed is not None
@@ -310,15 +244,3 @@ def test_removal_is_refused_if_a_members_last_read_probe_is_older_than_five_seco
     view = make_cluster("healthy", "healthy", "down")
     view = replace(view, endpoints=(view.endpoints[0], old, view.endpoints[2]))
     assert not assess_member_removal(view, 0xA3).allowed
-
-
-def test_addition_check_uses_the_etcd_version_that_the_members_report():
-    view = make_cluster("healthy", "healthy", "down")
-    assert "etcd 3.5.14 adds no member until masternode3" in check_member_addition(view).reason
-    refused = check_member_addition(with_version(view, "3.5.30"))
-    assert "2 members have been connected for 5 s, 3 needed" in refused.reason and not refused.allowed
-    more = make_cluster("healthy", "healthy", "healthy", "healthy", "down")
-    assert (
-        check_member_addition(with_version(more, "3.5.30")).allowed
-        and not check_member_addition(with_version(more, "3.5.29")).allowed
-    )
