@@ -16,7 +16,6 @@ from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.monitoring.gather.view_file import decode_view, encode_view
 from etcdtui.procedures.reports.history.entry import HistoryEntry
 from etcdtui.procedures.reports.timeline import FindingEvent
@@ -55,7 +54,6 @@ def load_history_sources(drill):
 def _encode_change(change):
     finding = change.finding
     fields = {name: getattr(finding, name) for name in (*_PLAIN_FIELDS, *_ENUM_BY_FIELD, "effect_of")}
-    fields["has_effect_evidence"] = bool(finding.effect_evidence)
     return change.at, change.appeared, fields, change.is_solved
 
 
@@ -65,6 +63,5 @@ def _decode_change(stored):
         **{name: fields[name] for name in _PLAIN_FIELDS},
         **{name: fields[name] and enum(fields[name]) for name, enum in _ENUM_BY_FIELD.items()},
         effect_of=tuple(fields["effect_of"]),
-        effect_evidence=make_rows("Evidence", "not stored" if fields["has_effect_evidence"] else ""),
     )
     return FindingEvent(at, appeared, finding, is_solved)

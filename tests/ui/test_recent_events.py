@@ -7,10 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
-from etcdtui.procedures.reports.history.entry import HistoryEntry, Rank
+from etcdtui.procedures.reports.history.entry import HistoryEntry
 from etcdtui.ui.dashboard.events import describe_log_verdict, list_recent_events
 from etcdtui.ui.dashboard.past import _RunReader
 from tests.support.ui import fakes
@@ -36,18 +35,16 @@ async def test_verdict_on_the_logs_is_not_shown_after_a_later_fault(seconds_late
 
 
 @pytest.mark.tier("ci")
-async def test_enter_opens_a_run_and_then_the_log_at_its_effect() -> None:
-    run = HistoryEntry(
-        fakes.NOW - 60, fakes.NOW, "[b]m3 replaced", rank=Rank.RUN, expects=frozenset({Disruption.START})
-    )
-    start = LoggedEvent(fakes.NOW - 9, fakes.NOW - 8, "m3: start", is_routine=True, kind=Disruption.START)
+async def test_enter_opens_a_run_and_then_the_log_at_its_note() -> None:
+    note = HistoryEntry(fakes.NOW - 9, fakes.NOW - 9, "Remaining: a backup", None)
+    run = HistoryEntry(fakes.NOW - 60, fakes.NOW, "[b]m3 replaced", details=(note,))
     async with drive_app() as driver:
-        driver.app.dashboard.past_reader.poll = lambda *_: (LogReview(1.0, events=(start,)), (run,))
+        driver.app.dashboard.past_reader.poll = lambda *_: (LogReview(1.0), (run,))
         await driver.show_view(fakes.make_healthy_view())
         await driver.press("6")
-        assert "[b]m3 replaced [+1]" in driver.text and "m3: start" not in driver.text
+        assert "[b]m3 replaced [+1]" in driver.text and "Remaining" not in driver.text
         await driver.press("enter")
-        assert "06:59:51 └ ● m3: start" in driver.text
+        assert "06:59:51 └ ○ Remaining: a backup" in driver.text
         await driver.press("down", "enter")
         assert driver.screen_name == "ClusterLogScreen"
 

@@ -25,14 +25,6 @@ from etcdtui.text import format_count, format_duration, join_with_and
 
 FOLD_SECONDS = 600.0  # Elections with a shorter pause between them may share a line.
 MAX_UNFOLDED_ELECTIONS = 3
-_WAIT_CODES = {warning_codes.SLOW_REQUEST, warning_codes.SLOW_READ_INDEX}
-_DISRUPTION_BY_EPISODE_KIND = {
-    EpisodeKind.SLOWNESS: Disruption.SLOWNESS,
-    EpisodeKind.NO_LEADER: Disruption.NO_SERVICE,
-    EpisodeKind.CRASHES: Disruption.CRASH,
-    EpisodeKind.KILLS: Disruption.KILL,
-    EpisodeKind.RESTART_LOOP: Disruption.RESTART_LOOP,
-}
 _PEER_ID_PATTERN = re.compile(r'"(?:remote-peer|remote-member|peer)-id": ?"([0-9a-f]{1,16})"')
 
 
@@ -102,7 +94,6 @@ def _list_lost_peers(warnings: Iterable[LogEntry], names_by_id: Mapping[str, str
                 group[0].at,
                 group[-1].at,
                 f"{peer} became unreachable from {witnesses}",
-                kind=Disruption.MEMBER_AWAY,
                 members=(peer,),
             )
 
@@ -119,8 +110,7 @@ def _list_elections(
             text = f"{winner} elected leader"
             if len(group) > 1:
                 text = f"{len(group):,} elections in {format_duration(end - start)}, the last won by {winner}"
-            kind = Disruption.ELECTION if len(group) == 1 else Disruption.OTHER
-            yield LoggedEvent(start, end, text, is_election=True, kind=kind)
+            yield LoggedEvent(start, end, text, is_election=True)
 
 
 def _list_episodes(episodes: Iterable[LogEpisode], names_by_id: Mapping[str, str]) -> Iterator[LoggedEvent]:
@@ -135,20 +125,8 @@ def _list_episodes(episodes: Iterable[LogEpisode], names_by_id: Mapping[str, str
             if error := line.fields.get("error"):
                 text += f" ({quote_log_text(str(error))})"
         yield LoggedEvent(
-            episode.start,
-            episode.end,
-            text,
-            is_severe=episode.is_severe,
-            kind=_classify_episode(episode),
-            members=(episode.host,),
-            occurrences=episode.occurrences,
+            episode.start, episode.end, text, is_severe=episode.is_severe, members=(episode.host,)
         )
-
-
-def _classify_episode(episode: LogEpisode) -> Disruption:
-    if episode.kind is EpisodeKind.SLOWNESS and episode.counts_by_code.keys() <= _WAIT_CODES:
-        return Disruption.WAITS
-    return _DISRUPTION_BY_EPISODE_KIND[episode.kind]
 
 
 def _name_member(hex_id: str, names_by_id: Mapping[str, str]) -> str:

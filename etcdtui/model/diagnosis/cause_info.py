@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import KW_ONLY, dataclass
 from enum import Enum, Flag, StrEnum, auto
 
-from etcdtui.model.cluster.disruption import Disruption
-
 
 class RecommendedAction(StrEnum):
     """The action that is recommended for a member."""
@@ -173,7 +171,6 @@ class CauseInfo:
     shared_summary: str = ""  # for a cause of slowness that all members have
     shared_suspects: str = ""  # what to look at in that case
     when_to_replace: str = "If it cannot be repaired, replace it"  # if a rule sets ``may_need_replacement``
-    disruption: Disruption = Disruption.OTHER  # as what the history may expect it of a run, rollout or reboot
     # Each check looks for one form of a fault. Under this cause, passing it does not clear the whole topic.
     reversible_topics: tuple[ReversibleCause, ...] = ()
     explained_by: RoutineWork = RoutineWork.NONE

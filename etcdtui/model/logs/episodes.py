@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from operator import attrgetter, itemgetter
 from typing import TypeVar
 
@@ -66,8 +66,7 @@ class LogEpisode:
 
     ``count`` is the number of slow lines, times without a leader, elections, crashes or starts. ``worst`` is
     the longest wait in seconds. ``is_severe`` means that it is worth a warning. For slowness,
-    ``counts_by_code`` has the number of lines for each of ``warning_codes``. ``occurrences`` has the period
-    of each burst of slow lines, crash or start. That of a kill begins with the last sign of life.
+    ``counts_by_code`` has the number of lines for each of ``warning_codes``.
     """
 
     host: str
@@ -79,7 +78,6 @@ class LogEpisode:
     is_severe: bool
     entry: LogEntry
     counts_by_code: Mapping[str, int] = field(default_factory=dict)
-    occurrences: tuple[tuple[float, float], ...] = ()
 
     @property
     def title(self) -> str:
@@ -152,10 +150,9 @@ def _list_slowness(
         counts = Counter(entry.kind.category.code for entry in lines if entry.kind.category)
         start, end = bursts[0].start, bursts[-1].end
         is_severe = level is HarmLevel.SEVERE or (worst.took or 0.0) >= MIN_SEVERE_WAIT_SECONDS
-        episode = LogEpisode(
+        yield LogEpisode(
             history.host, EpisodeKind.SLOWNESS, start, end, len(lines), worst.took, is_severe, worst, counts
         )
-        yield replace(episode, occurrences=tuple((burst.start, burst.end) for burst in bursts))
 
 
 def _list_bursts(entries: Iterable[LogEntry]) -> list[_Burst]:
@@ -219,15 +216,13 @@ def _make_leader_episode(host: str, kind: EpisodeKind, gaps: Sequence[LeaderGap]
 
 def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
     crashes = [run.crash for run in history.runs if run.crash]
-    last_seen_at_by_restart = {
-        run.next_start: run.last_seen_at for run in history.runs if run.was_killed and run.next_start
-    }
+    after_kill = [run.next_start for run in history.runs if run.was_killed and run.next_start]
     after_stop = {run.next_start for run in history.runs if run.stop and not run.crash}
     looping = list_looping_starts(history)
     # A single run may end without a word because its node was rebooted.
     for kind, entries, min_severe_count in (
         (EpisodeKind.CRASHES, crashes, 1),
-        (EpisodeKind.KILLS, list(last_seen_at_by_restart), 2),
+        (EpisodeKind.KILLS, after_kill, 2),
         (EpisodeKind.RESTART_LOOP, looping, 1),
     ):
         max_pause = SLOW_LOOP_SECONDS if kind is EpisodeKind.RESTART_LOOP else RESTART_LOOP_SECONDS
@@ -235,11 +230,9 @@ def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
             if kind is EpisodeKind.RESTART_LOOP and after_stop.isdisjoint(group[1:]):
                 continue  # The crashes and kills say it all.
             first, count = group[0], len(group)
-            episode = LogEpisode(
+            yield LogEpisode(
                 history.host, kind, first.at, group[-1].at, count, None, count >= min_severe_count, first
             )
-            periods = tuple((last_seen_at_by_restart.get(entry) or entry.at, entry.at) for entry in group)
-            yield replace(episode, occurrences=periods)
 
 
 def group_periods(

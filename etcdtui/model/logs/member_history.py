@@ -26,7 +26,6 @@ class EtcdRun:
     crash: LogEntry | None = None
     is_end_missing: bool = False  # lines were dropped after its last sign of life
     next_start: LogEntry | None = None
-    last_seen_at: float = 0.0
 
     @property
     def was_killed(self) -> bool:
@@ -104,7 +103,7 @@ def _build_history(host: str, entries: Sequence[LogEntry]) -> MemberHistory:
                 continue  # Two saved files may hold the same lines.
             if run:
                 run.next_start = entry
-            history.runs.append(run := EtcdRun(start=entry, last_seen_at=entry.at))
+            history.runs.append(run := EtcdRun(start=entry))
             continue
         if kind.delay is LogEventKind.LEADER_TRANSFER:
             history.transfers.append(entry)
@@ -121,8 +120,6 @@ def _record_entry(history: MemberHistory, run: EtcdRun, entry: LogEntry, code: s
     kind = entry.kind
     if kind.is_sign_of_life or kind.event is LogEvent.GAP:
         run.is_end_missing = kind.event is LogEvent.GAP
-    if kind.is_sign_of_life:
-        run.last_seen_at = entry.at
     if code == warning_codes.CRASH:
         run.crash = run.crash or entry
     elif kind.event is LogEvent.STOP:

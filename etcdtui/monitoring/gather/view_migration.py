@@ -11,6 +11,7 @@ from typing import Any
 
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import BackupCopy
+from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
 from etcdtui.model.cluster.platform import HostFacts, OperatorFacts, PoolFacts
@@ -135,6 +136,20 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(HostFacts, "manifest_copies"),
         Added(HostEvidence, "moved_manifests", None),
         Added(HostEvidence, "lacks_crictl", False),
+        Removed(LoggedEvent, "occurrences"),
+        Renamed(Disruption, "stop", "other"),
+        Renamed(Disruption, "member-away", "other"),
+        Renamed(Disruption, "member-reset", "other"),
+        Renamed(Disruption, "host-away", "other"),
+        Renamed(Disruption, "election", "other"),
+        Renamed(Disruption, "no-service", "other"),
+        Renamed(Disruption, "restart-outage", "other"),
+        Renamed(Disruption, "membership", "other"),
+        Renamed(Disruption, "crash", "other"),
+        Renamed(Disruption, "kill", "other"),
+        Renamed(Disruption, "restart-loop", "other"),
+        Renamed(Disruption, "waits", "other"),
+        Renamed(Disruption, "new-cluster", "other"),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -23,14 +23,13 @@ class FindingEvent:
     """A finding appeared or went away. ``at`` is in epoch seconds.
 
     ``is_solved`` means that its subject was seen to be healthy soon after it went away, and that it did not
-    just drop out of sight. ``voter_count`` is that of the cluster when it appeared.
+    just drop out of sight.
     """
 
     at: float
     appeared: bool
     finding: Finding
     is_solved: bool = False
-    voter_count: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +94,7 @@ class Timeline:
             has_spread = not slowed_keys <= self._recorded_slowed_keys.setdefault(key, set())
             self._recorded_slowed_keys[key] |= slowed_keys
             if previous is None or previous.severity is not finding.severity or is_new_cause or has_spread:
-                self._add_event(FindingEvent(view.now, True, finding, voter_count=health.quorum.voters))
+                self._add_event(FindingEvent(view.now, True, finding))
         self._active_findings = current
 
     def _confirm_clearances(

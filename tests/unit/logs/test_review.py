@@ -30,13 +30,12 @@ def make_leader_loss(own_id: str) -> list[str]:
     ]
 
 
-def test_crash_of_the_leader_holds_its_absence_and_the_election():
+def test_crash_of_the_leader_is_listed_with_its_absence_and_the_election():
     crash = make_line(START, "fatal", "failed to save Raft hard state", error="input/output error")
-    (entry,) = read_history(a=make_leader_loss(A), b=make_leader_loss(B), c=[crash])
-    assert entry.text == "c crashed: failed to save Raft hard state (input/output error)"
-    assert [detail.text for detail in entry.details] == [
-        "a elected leader",
-        "c became unreachable from a and b",
+    assert list_events(a=make_leader_loss(A), b=make_leader_loss(B), c=[crash]) == [
+        (0, "c crashed: failed to save Raft hard state (input/output error)"),
+        (1, "c became unreachable from a and b"),
+        (3, "a elected leader"),
     ]
 
 

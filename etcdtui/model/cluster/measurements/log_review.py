@@ -50,7 +50,6 @@ class LoggedEvent:
     kind: Disruption = Disruption.OTHER
     members: tuple[str, ...] = ()  # to whom it happened
     meaning: str = ""  # of a category of warnings
-    occurrences: tuple[tuple[float, float], ...] = ()  # the start and the end of each, if it sums up several
 
 
 @dataclass(frozen=True, slots=True)

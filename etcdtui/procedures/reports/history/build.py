@@ -1,8 +1,6 @@
 """Builds the history from the findings, the runs, the logs and the view.
 
-Each fault or piece of work is one entry. An entry includes the effects that ``expectations.py`` allows it. A
-member's fault also includes what other sources report about that member meanwhile (``causation.py``).
-Anything else keeps its own line, so that the history never hides a surprise.
+Each fault or piece of work is one entry. Times cannot prove a cause, so no entry hides another as its effect.
 """
 
 from __future__ import annotations
@@ -19,26 +17,19 @@ from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, Logged
 from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.logs.routine import MAX_JOIN_SECONDS
 from etcdtui.model.sources.unknown import get_seen
-from etcdtui.procedures.reports.history.causation import SAME_EVENT_SECONDS
-from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
-from etcdtui.procedures.reports.history.expectations import (
-    CRASH_EFFECTS,
-    EFFECTS_BY_RUN_KIND,
-    REBOOT_EFFECTS,
-    make_rollout,
-    mark_routine_work,
-)
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, make_rollout
 from etcdtui.procedures.reports.history.finding_entries import list_finding_entries
-from etcdtui.procedures.reports.history.grouping import group_entries
+from etcdtui.procedures.reports.history.repeats import merge_entries
 from etcdtui.procedures.reports.timeline import FindingEvent
 
 MAX_BACKUPS = 3
 MAX_COMMON_BOOT_SECONDS = 180.0  # An update reboots its hosts further apart.
 MAX_LOGGED_EVENTS = 200  # of faults, and as many of routine work
+SAME_EVENT_SECONDS = 10.0  # between the times that two sources give for one event
+_WATCHED_WORK = (Disruption.RESTART, Disruption.DEFRAGMENTATION, Disruption.ROLLOUT)
 _RESTORE_DIRECTORY_PATTERN = re.compile(r"(?:/restore|-survivor)-\d{8}-\d{6}$")
 
 
@@ -56,23 +47,20 @@ def build_cluster_history(
     watched = () if view.origin else list_finding_entries(changes, view.started)
     work = [entry for entry in recorded if not entry.is_fault]
     unrecorded = (entry for entry in watched if not any(_is_same_work(entry, other) for other in work))
-    return group_entries((*runs, *_list_open_runs(view, runs), *unrecorded, *recorded, *_list_backups(view)))
+    return merge_entries((*runs, *_list_open_runs(view, runs), *unrecorded, *recorded, *_list_backups(view)))
 
 
 def build_log_history(logs: LogReview) -> tuple[HistoryEntry, ...]:
     """Return what the logs alone record, newest first."""
-    return group_entries(tuple(map(convert_logged_event, logs.events)))
+    return merge_entries(tuple(map(_convert_logged_event, logs.events)))
 
 
-def convert_logged_event(event: LoggedEvent) -> HistoryEntry:
+def _convert_logged_event(event: LoggedEvent) -> HistoryEntry:
     entry = HistoryEntry(event.start, event.end, event.text, kind=event.kind, nodes=event.members)
     if event.is_routine:
-        return mark_routine_work(entry)
+        return entry
     severity = Severity.CRITICAL if event.is_severe else Severity.WARNING
-    entry = replace(entry, severity=severity, key=event.text, occurrences=event.occurrences)
-    if event.kind is Disruption.CRASH:
-        return replace(entry, rank=Rank.CRASH, expects=CRASH_EFFECTS)
-    return entry
+    return replace(entry, severity=severity, key=event.text)
 
 
 def _drop_first_starts(logs: LogReview, runs: Sequence[HistoryEntry]) -> list[LoggedEvent]:
@@ -86,20 +74,17 @@ def _drop_first_starts(logs: LogReview, runs: Sequence[HistoryEntry]) -> list[Lo
 
 def _is_same_work(watched: HistoryEntry, recorded: HistoryEntry) -> bool:
     """A record has the more exact times."""
-    if (
-        watched.is_fault
-        or watched.kind is Disruption.OTHER
-        or (watched.kind, watched.nodes) != (recorded.kind, recorded.nodes)
-    ):
+    if watched.is_fault or recorded.kind not in _WATCHED_WORK or watched.nodes != recorded.nodes:
         return False
     is_within = recorded.start - SAME_EVENT_SECONDS <= watched.start <= recorded.end
-    return is_within and (recorded.key == watched.key or "" in (recorded.key, watched.key))
+    # A finding may not name the operator of its rollout.
+    return is_within and (not recorded.key or recorded.key.startswith(watched.key))
 
 
 def _list_logged_entries(view: ClusterView, events: Sequence[LoggedEvent]) -> Iterator[HistoryEntry]:
     work = [event for event in events if event.is_routine][-MAX_LOGGED_EVENTS:]
     faults = [event for event in events if not event.is_routine][-MAX_LOGGED_EVENTS:]
-    yield from map(convert_logged_event, (*work, *faults))
+    yield from map(_convert_logged_event, (*work, *faults))
     elections = [event for event in faults if event.is_election]
     for seen in view.history.events if view.log_review is None else ():
         if seen.is_election and not any(x.start <= seen.at <= x.end + SAME_EVENT_SECONDS for x in elections):
@@ -112,14 +97,8 @@ def _list_platform_entries(view: ClusterView) -> Iterator[HistoryEntry]:
     yield from _list_boots(view)
     for node in get_seen(view.last_platform.nodes, ()):
         if not node.ready:
-            yield HistoryEntry(
-                node.ready_changed_at,
-                node.ready_changed_at,
-                f"Node {node.name} became NotReady",
-                Severity.WARNING,
-                kind=Disruption.HOST_AWAY,
-                nodes=(node.name,),
-            )
+            at, text = node.ready_changed_at, f"Node {node.name} became NotReady"
+            yield HistoryEntry(at, at, text, Severity.WARNING)
     for operator in view.platform.seen_operators:
         if operator.name in get_seen(view.platform.progressing_operators, ()) and operator.progressing_since:
             yield make_rollout(operator.name, operator.progressing_since, math.inf, Outcome.ONGOING)
@@ -128,9 +107,7 @@ def _list_platform_entries(view: ClusterView) -> Iterator[HistoryEntry]:
             if run.finished and (run.failed_probe or run.reason == "OOMKilled"):
                 cause = f"its {run.failed_probe} probe failed" if run.failed_probe else "out of memory"
                 text = f"etcd on {inspection.name} was killed: {cause}"
-                entry = HistoryEntry(run.finished, run.finished, text, Severity.CRITICAL, key=text)
-                diagnosis = Cause.CRASH_LOOP if run.failed_probe else Cause.OUT_OF_MEMORY
-                yield replace(entry, nodes=(inspection.name,), cause=diagnosis)
+                yield HistoryEntry(run.finished, run.finished, text, Severity.CRITICAL, key=text)
 
 
 def _list_boots(view: ClusterView) -> Iterator[HistoryEntry]:
@@ -150,9 +127,7 @@ def _list_boots(view: ClusterView) -> Iterator[HistoryEntry]:
 
 
 def _make_boot(start: float, end: float, text: str, nodes: tuple[str, ...]) -> HistoryEntry:
-    return HistoryEntry(
-        start, end, text, kind=Disruption.BOOT, nodes=nodes, rank=Rank.REBOOT, expects=REBOOT_EFFECTS
-    )
+    return HistoryEntry(start, end, text, kind=Disruption.BOOT, nodes=nodes)
 
 
 def _list_open_runs(view: ClusterView, known: Sequence[HistoryEntry]) -> Iterator[HistoryEntry]:
@@ -164,17 +139,12 @@ def _list_open_runs(view: ClusterView, known: Sequence[HistoryEntry]) -> Iterato
         if lock.run in listed or view.has_run_ended(lock):
             continue
         listed.add(lock.run)
-        start, nodes = round(view.now - lock.age), lock.progress.changed_nodes or ()
-        entry = HistoryEntry(
-            start, start, f"{lock.title}, by {lock.owner}", nodes=nodes, key=lock.run, rank=Rank.RUN
-        )
+        start = round(view.now - lock.age)
+        entry = HistoryEntry(start, start, f"{lock.title}, by {lock.owner}", key=lock.run)
         if lock.is_interrupted:
             yield replace(entry, text=f"{entry.text}: interrupted", severity=Severity.WARNING)
-            continue
-        if nodes and (lock.is_restore or lock.is_replacement):
-            expects = EFFECTS_BY_RUN_KIND["restore" if lock.is_restore else "replace"]
-            entry = replace(entry, expects=expects, active_periods=((start, math.inf),))
-        yield replace(entry, end=math.inf, outcome=Outcome.ONGOING)
+        else:
+            yield replace(entry, end=math.inf, outcome=Outcome.ONGOING)
 
 
 def _list_backups(view: ClusterView) -> Iterator[HistoryEntry]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass
-from enum import Enum, IntEnum, auto
+from enum import Enum, auto
 
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Severity
@@ -17,20 +17,6 @@ class Outcome(Enum):
     ONGOING = auto()
     ENDED = auto()  # seen to be over
     UNKNOWN = auto()  # no longer reported, which may only mean that its source fell silent
-
-
-class Rank(IntEnum):
-    """An entry can hold only those of a later rank."""
-
-    RUN = auto()
-    OUTAGE = auto()
-    ROLLOUT = auto()
-    REBOOT = auto()
-    DIAGNOSED_FAILURE = auto()
-    CRASH = auto()  # that the logs record
-    ROUTINE = auto()
-    FAILURE = auto()
-    DETAIL = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,22 +31,13 @@ class HistoryEntry:
     kind: Disruption = Disruption.OTHER
     nodes: tuple[str, ...] = ()
     key: str = ""  # shared by repeats
-    rank: Rank = Rank.DETAIL
-    expects: frozenset[Disruption] = frozenset()
-    active_periods: tuple[tuple[float, float], ...] | None = None  # if it had effects only at these times
-    occurrences: tuple[
-        tuple[float, float], ...
-    ] = ()  # if it sums up several, which may have different causes
-    cause: str = ""  # as diagnosed
+    cause: str = ""  # of a member's failure or slowness, as diagnosed
     finding_keys: tuple[str, ...] = ()  # by which other findings refer to it
-    effect_of: tuple[str, ...] = ()  # the keys of the findings that would explain it
     slowed_keys: tuple[str, ...] = ()  # those of the other members' slowness that its finding has included
-    may_await_quorum: bool = False  # nothing is known against its member, except that it did not answer
     is_backup: bool = False
     is_start_known: bool = True
-    voter_count: int = 0  # at its start, if it was seen live
     count: int = 1
-    details: tuple[HistoryEntry, ...] = ()  # its effects or repeats, newest first
+    details: tuple[HistoryEntry, ...] = ()  # the entries that it merges, or a run's notes; newest first
 
     @property
     def is_fault(self) -> bool:
@@ -87,6 +64,11 @@ class HistoryEntry:
         return f"{duration} so far"
 
 
+def make_rollout(operator: str, start: float, end: float, outcome: Outcome) -> HistoryEntry:
+    text = f"Rollout of {operator}" if operator else "Rollout"
+    return HistoryEntry(start, end, text, outcome=outcome, kind=Disruption.ROLLOUT, key=text)
+
+
 def format_upper_bound(seconds: float) -> str:
     unit = 60 if seconds > 60 else 1
     return format_duration(max(1, math.ceil(seconds / unit) * unit))
@@ -94,4 +76,4 @@ def format_upper_bound(seconds: float) -> str:
 
 def sort_entries(entries: Iterable[HistoryEntry]) -> tuple[HistoryEntry, ...]:
     """Return the newest first."""
-    return tuple(sorted(entries, key=lambda entry: (-entry.start, entry.rank)))
+    return tuple(sorted(entries, key=lambda entry: -entry.start))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import lru_cache
 from operator import attrgetter
 
 from etcdtui.model.cluster.disruption import Disruption
@@ -12,18 +13,12 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.logs.episodes import group_periods
 from etcdtui.model.logs.formatting import format_took
-from etcdtui.procedures.reports.history.entry import (
-    HistoryEntry,
-    Outcome,
-    Rank,
-    format_upper_bound,
-    sort_entries,
-)
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, format_upper_bound, sort_entries
 from etcdtui.text import join_with_and
 
 REPEAT_SECONDS = 600.0  # the longest pause between entries that share a line
 SAME_FAULT_SECONDS = 30.0  # between the failures of members that share a line
-VERB_BY_KIND = {
+_VERB_BY_KIND = {
     Disruption.BOOT: "booted",
     Disruption.START: "started",
     Disruption.RESTART: "restarted",
@@ -32,7 +27,13 @@ VERB_BY_KIND = {
 }
 
 
-def merge_shared_slowness(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+@lru_cache(maxsize=2)  # the screen asks once a second
+def merge_entries(entries: tuple[HistoryEntry, ...]) -> tuple[HistoryEntry, ...]:
+    """Return the lines of the history, newest first."""
+    return sort_entries(_merge_common_failures(_merge_repeats(_merge_shared_slowness(entries))))
+
+
+def _merge_shared_slowness(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
     """Members whose slowness was reported as one share a line. The slowest of them changes all the time."""
     groups: list[list[HistoryEntry]] = []
     for entry in entries:
@@ -76,7 +77,7 @@ def _list_finding_keys(group: Iterable[HistoryEntry]) -> tuple[str, ...]:
     return tuple(key for entry in group for key in entry.finding_keys)
 
 
-def merge_repeats(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+def _merge_repeats(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
     series: dict[str, list[HistoryEntry]] = defaultdict(list)
     for entry in sorted(entries, key=attrgetter("start")):
         kind = Disruption.RESTART if entry.kind is Disruption.START else entry.kind
@@ -96,7 +97,7 @@ def _merge_group(group: Sequence[HistoryEntry]) -> HistoryEntry:
         return replace(merged, count=len(group))
     nodes = sorted({node for entry in group for node in entry.nodes})
     count = f", {len(group)} times in all" if len(group) > len(nodes) else ""
-    verb = VERB_BY_KIND[
+    verb = _VERB_BY_KIND[
         first.kind if all(entry.kind is first.kind for entry in group) else Disruption.RESTART
     ]
     span = f"within {format_upper_bound(last.end - first.start)}"
@@ -107,17 +108,17 @@ def _merge_group(group: Sequence[HistoryEntry]) -> HistoryEntry:
 
 def _is_recorded_work(entry: HistoryEntry) -> bool:
     return (
-        entry.kind in VERB_BY_KIND
+        entry.kind in _VERB_BY_KIND
         and entry.outcome is Outcome.RECORDED
         and len(entry.nodes) == 1
         and not entry.is_fault
     )
 
 
-def merge_common_failures(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+def _merge_common_failures(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
     series: dict[tuple[str, Outcome], list[HistoryEntry]] = defaultdict(list)
     for entry in sorted(entries, key=attrgetter("start", "nodes")):
-        if entry.rank is Rank.DIAGNOSED_FAILURE and entry.count == 1 and _has_specific_cause(entry):
+        if entry.kind is not Disruption.SLOWNESS and entry.count == 1 and _has_specific_cause(entry):
             series[entry.cause, entry.outcome].append(entry)
         else:
             yield entry

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import pairwise
 
 from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.lock import LONG_PAUSE_SECONDS
 from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS
 from etcdtui.model.diagnosis.causes import RepairKind
 from etcdtui.model.findings.finding import Severity
-from etcdtui.procedures.engine.cluster_changes import changes_cluster, list_changed_hosts
 from etcdtui.procedures.engine.finished_runs import FinishedRun
 from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
@@ -24,8 +21,7 @@ from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, build_from_parameters, rebuild_procedure
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.replace.decision import Replacement
-from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
-from etcdtui.procedures.reports.history.expectations import EFFECTS_BY_RUN_KIND
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, sort_entries
 from etcdtui.procedures.reports.run_steps import describe_incompleteness
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import RestoreTargets
@@ -72,7 +68,7 @@ def _is_recent(kind: str, at: float, now: float) -> bool:
 def _convert_own_run(run: RunRecord) -> HistoryEntry:
     # Abandoning a run or tidying up after it may come days later.
     end = max((x.at for x in run.entries if x.kind == "finished" or x.step), default=run.started_at)
-    entry = HistoryEntry(run.first_started_at, end, run.title, key=run.id, rank=Rank.RUN)
+    entry = HistoryEntry(run.first_started_at, end, run.title, key=run.id)
     if remaining_work := describe_incompleteness(run):
         entry = _mark_partly_done(entry, run.title, remaining_work)
     elif run.ending is Ending.DONE:
@@ -85,23 +81,15 @@ def _convert_own_run(run: RunRecord) -> HistoryEntry:
             ending = "taken over" if run.was_taken_over else "abandoned"
         is_fault = run.ending in (None, Ending.FAILED) and not run.was_taken_over
         entry = replace(entry, text=f"{run.title}: {ending}", severity=Severity.WARNING if is_fault else None)
-    if run.kind in EFFECTS_BY_RUN_KIND:
-        with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):  # it is listed, but explains nothing
-            entry = _add_changes(
-                entry, rebuild_procedure(run), run.entries, build_history(run.entries).host_identities
-            )
+    if get_kind(run.kind).needs_locks:  # the other kinds have nothing to add to their title
+        with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):  # it is listed without its notes
+            entry = _add_notes(entry, rebuild_procedure(run), run.entries)
     return _name_owner(entry, run.who)
 
 
 def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
     entry = HistoryEntry(
-        run.started_at,
-        run.finished_at,
-        f"{run.title}: done",
-        Severity.GOOD,
-        Outcome.ENDED,
-        key=run.id,
-        rank=Rank.RUN,
+        run.started_at, run.finished_at, f"{run.title}: done", Severity.GOOD, Outcome.ENDED, key=run.id
     )
     if record := unpack_record(run.record):
         entry = replace(entry, start=find_first_start(record.entries, run.started_at))
@@ -111,7 +99,7 @@ def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
             history = build_history(record.entries)
             if remaining_work := describe_remaining_work(history, keys, procedure.incomplete):
                 entry = _mark_partly_done(entry, run.title, remaining_work)
-            entry = _add_changes(entry, procedure, record.entries, record.hosts)
+            entry = _add_notes(entry, procedure, record.entries)
     return _name_owner(entry, run.who)
 
 
@@ -121,38 +109,17 @@ def _mark_partly_done(entry: HistoryEntry, title: str, remaining_work: str) -> H
     return replace(entry, text=text, severity=Severity.ADVICE, outcome=Outcome.ENDED, details=(note,))
 
 
-def _add_changes(
-    entry: HistoryEntry,
-    procedure: Procedure,
-    journal: Sequence[JournalEntry],
-    hosts: Mapping[str, tuple[str, str]],
-) -> HistoryEntry:
-    """A run explains nothing before its first change, or while it is interrupted."""
+def _add_notes(entry: HistoryEntry, procedure: Procedure, journal: Sequence[JournalEntry]) -> HistoryEntry:
+    """Add what the run itself has recorded."""
     if entry.severity is Severity.GOOD and (result := _describe_result(procedure)):
         entry = replace(entry, text=result)
-    if watched := procedure.describe_watched(build_history(journal)):
+    history = build_history(journal)
+    notes = list(entry.details)
+    if watched := procedure.describe_watched(history):
         at = next(line.at for line in journal if line.kind == "watched")
-        note = HistoryEntry(at, at, watched.rstrip("."), Severity.WARNING)
-        entry = replace(entry, details=(*entry.details, note))
-    changing_keys = {step.key for step in procedure.steps if changes_cluster(procedure, step)}
-    changed_hosts = list_changed_hosts(procedure, build_history(journal))
-    start = next((line.at for line in journal if line.step in changing_keys), None)
-    if start is None or not changed_hosts:
-        return entry
-    periods = []
-    for previous, line in pairwise(journal):
-        # The records on the hosts do not say when a run was resumed.
-        was_paused = line.kind in ("resumed", "takeover") or line.at - previous.at > LONG_PAUSE_SECONDS
-        if was_paused and line.at > start:
-            periods.append((start, previous.at))
-            start = line.at
-    return replace(
-        entry,
-        nodes=tuple(hosts.get(host, ("", ""))[0] or host for host in changed_hosts),
-        expects=EFFECTS_BY_RUN_KIND[procedure.kind],
-        details=(*entry.details, *_iter_outage_details(procedure, build_history(journal))),
-        active_periods=(*periods, (start, entry.end)),
-    )
+        notes.append(HistoryEntry(at, at, watched.rstrip("."), Severity.WARNING))
+    notes.extend(_iter_outage_details(procedure, history))
+    return replace(entry, details=sort_entries(notes))
 
 
 def _iter_outage_details(procedure: Procedure, history: RunHistory) -> Iterator[HistoryEntry]:

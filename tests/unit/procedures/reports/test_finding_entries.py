@@ -1,16 +1,11 @@
 """The history concludes nothing from a time at which the members had not been read yet."""
 
-from dataclasses import replace
-
 import pytest
 
 from etcdtui.guidance.next_step import make_manual_step
-from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.procedures.reports.history.finding_entries import list_finding_entries
-from etcdtui.procedures.reports.history.grouping import group_entries
 from etcdtui.procedures.reports.timeline import FindingEvent
 
 
@@ -28,10 +23,3 @@ def test_finding_is_listed_unless_a_first_connection_or_one_poll_explains_it(cod
     finding = Finding(code, "key", Severity.CRITICAL, "Something failed.", (), make_manual_step("Look."))
     events = [FindingEvent(start, True, finding), FindingEvent(end, False, finding, is_solved=True)]
     assert bool(list(list_finding_entries(events, started=0))) is is_listed
-
-
-def test_outage_whose_start_was_not_seen_is_not_called_brief():
-    fault = HistoryEntry(0, 60, "Quorum lost", Severity.CRITICAL, Outcome.ENDED, is_start_known=False)
-    outage = replace(fault, rank=Rank.OUTAGE)
-    away = replace(fault, text="m1 is not responding", kind=Disruption.MEMBER_AWAY, nodes=("m1",))
-    assert outage in group_entries((outage, away))
