@@ -132,7 +132,7 @@ def test_old_run_that_lists_no_members_can_be_resumed_only_after_the_user_assign
 
 
 @pytest.mark.parametrize("header", RELEASED_HEADERS, ids=lambda header: header["procedure"])
-def test_old_run_resumes_with_its_recorded_steps_under_the_current_cluster_name(header, tmp_path):
+def test_adopted_run_is_rebuilt_under_the_current_cluster_name(header, tmp_path):
     run_id = write_run(tmp_path, header)
     operations = open_cluster(tmp_path, "prod.invalid", None)
     operations.adopt(run_id)

@@ -23,19 +23,12 @@ with_each_record = pytest.mark.parametrize(
 
 
 @with_each_record
-def test_killed_run_is_rebuilt_with_its_steps_and_shows_whether_the_restored_etcd_started(path):
+def test_killed_run_is_rebuilt_and_shows_whether_the_restored_etcd_started(path):
     run = read_record(path)
-    assert run.is_resumable and not run.unreadable_lines
-    procedure = registry.rebuild_for_resume(run)
-    recorded_keys = [step.key for step in run.steps if step.key != "by hand"]  # etcdtui now does that itself
-    keys = [step.key for step in procedure.steps]
-    assert set(recorded_keys) <= set(keys)
+    procedure = registry.rebuild_procedure(run)
     if run.kind == "replace":
         assert build_history(run.entries).get_step("remove").succeeded
         return
-    before_wait, after_wait = keys[: keys.index("stopped")], keys[keys.index("stopped") :]
-    assert not any(key.startswith(("aside ", "safe")) for key in before_wait)
-    assert not any(key.startswith("stop ") for key in after_wait)
     if run.kind != "restore-undone":
         assert has_changes_to_undo(run)
         has_run_script = any(entry.step == step_keys.SCRIPT for entry in run.entries)

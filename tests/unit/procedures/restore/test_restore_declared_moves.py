@@ -19,8 +19,12 @@ from tests.support.records import read_released_headers
 from tests.support.restore.builders import make_move_back_plan
 from tests.support.restore.etcdctl_responses import make_decision_for_first_node
 
-RELEASED = [*read_released_headers("0.1.0a"), *read_released_headers("0.1.0b")]
-RESTORES = [record for record in RELEASED if record["procedure"] in ("restore", "quorum-restore")]
+RESTORES = [
+    record
+    for release in ("0.1.0a", "0.1.0b", "0.5.0", "0.9.0")
+    for record in read_released_headers(release)
+    if record["procedure"] in ("restore", "quorum-restore")
+]
 
 
 def collect_undo_moves(decision, *, ran=True):
