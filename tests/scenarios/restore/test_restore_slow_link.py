@@ -53,14 +53,14 @@ def outage(simulate):
 @pytest.fixture
 def downloads(monkeypatch):
     """The databases that the restore has downloaded. Any upload fails the test."""
-    paths, download = [], database_copies.download_from_host
+    paths, download = [], database_copies.fetch_from_host
 
-    def record_download(runner, sources, *args, **options):
+    def record_download(context, report, host, sources, *args):
         paths.extend(source.path for source in sources if not source.path.endswith(".tar.gz"))
-        return download(runner, sources, *args, **options)
+        return download(context, report, host, sources, *args)
 
     for module in (database_copies, verify_backup, chosen_backup):
-        monkeypatch.setattr(module, "download_from_host", record_download)
+        monkeypatch.setattr(module, "fetch_from_host", record_download)
     monkeypatch.delattr(run_script, "copy_to_host")
     return paths
 
