@@ -139,24 +139,6 @@ def make_member_remove_command(
     )
 
 
-def make_member_add_command(
-    access: ClientAccess,
-    name: str,
-    peer_urls: Sequence[str],
-    *,
-    learner: bool,
-    endpoints: Sequence[str] | None = None,
-) -> tuple[str, ...]:
-    """Build ``member add``.
-
-    The ETCD_INITIAL_CLUSTER that it prints lacks the names of members that never started, so the caller must
-    build that value separately.
-    """
-    learner_flags = ("--learner",) if learner else ()
-    args = ("member", "add", name, f"--peer-urls={','.join(peer_urls)}", *learner_flags)
-    return make_etcdctl_command(access, *args, endpoints=endpoints, timeout="10s")
-
-
 def make_member_promote_command(
     access: ClientAccess, member_id: int, endpoints: Sequence[str] | None = None
 ) -> tuple[str, ...]:

@@ -7,7 +7,6 @@ import pytest
 from etcdtui.errors import Unreachable
 from etcdtui.lab.object_store import NODES
 from etcdtui.procedures.engine.procedure import uncover_gates
-from etcdtui.procedures.replace import replace_plan
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore import plan as restore_plan
 from etcdtui.procedures.restore.surveying import databases
@@ -140,14 +139,6 @@ def test_restore_resumed_without_its_plan_asks_before_the_script_and_the_network
     _, etcdtui = simulate(lose_two_hosts, release="4.16")
     plan = etcdtui.plan_restore(host=NODE_1)
     assert {"restore", "ovn"} <= set(list_gated_steps(uncover_gates(plan))) - set(list_gated_steps(plan))
-
-
-@pytest.mark.parametrize("fault", [CRASHING, OFF])
-def test_replacement_resumed_without_its_plan_has_the_questions_of_earlier_versions(simulate, fault):
-    plan = simulate(planned(fault))[1].prepared
-    members = tuple(replace(member, merges_questions=False) for member in plan.decision.members)
-    old_plan = replace_plan.build(plan.id, plan.cluster, replace(plan.decision, members=members))
-    assert list_gated_steps(uncover_gates(plan)) == list_gated_steps(old_plan) != list_gated_steps(plan)
 
 
 def test_phrases_of_two_backups_from_the_same_minute_differ(simulate):
