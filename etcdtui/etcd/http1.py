@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
 from functools import lru_cache
+
+import h11
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.text import sanitize
 
 MAX_HEADER_BYTES = 64 * 1024
 MAX_BODY_BYTES = 32 * 1024 * 1024
-_MAX_LINE_BYTES = 1024
-_MAX_TRAILER_LINES = 100
-_STATUS_LINE_PATTERN = re.compile(rb"HTTP/1\.[01] ([1-5]\d\d)(?: [^\r\n]*)?\Z")
-_CHUNK_SIZE_PATTERN = re.compile(rb"([0-9A-Fa-f]{1,8})[ \t]*(?:;.*)?\Z", re.DOTALL)
-_HEADER_NAME_PATTERN = re.compile(rb"[!#$%&'*+\-.^_`|~0-9A-Za-z]+\Z")
+_EXCERPT_BYTES = 40
+_PLACEHOLDER_REQUEST = h11.Request(method="GET", target="/", headers=[("Host", "etcd")])
 
 
 class NoGateway(UnexpectedOutput):
@@ -43,11 +41,6 @@ class HttpResponse:
     body: bytes = b""
 
 
-# A parser state consumes buffered bytes, appends any completed response to the list, and returns whether
-# parsing can continue without more data.
-_State = Callable[[list[HttpResponse]], bool]
-
-
 def encode_requests(requests: Iterable[HttpRequest], host: str) -> bytes:
     """Encode all requests for one connection, one after the other."""
     return b"".join(_encode_request(request, host) for request in requests)
@@ -68,14 +61,6 @@ def _encode_request(request: HttpRequest, host: str) -> bytes:
     return "\r\n".join([*head, "", ""]).encode("ascii") + (request.body or b"")
 
 
-@lru_cache(maxsize=64)  # only the date differs from one poll to the next
-def _parse_header(line: bytes) -> tuple[str, str]:
-    name, colon, value = line.partition(b":")
-    if not colon or not _HEADER_NAME_PATTERN.match(name):
-        raise UnexpectedOutput("A response has a malformed header.")
-    return name.decode("ascii").lower(), value.strip(b" \t").decode("latin-1")
-
-
 class ResponseParser:
     """An incremental parser for HTTP responses that arrive in arbitrary pieces.
 
@@ -87,198 +72,89 @@ class ResponseParser:
         self.failure: UnexpectedOutput | None = None
         self.closing = False  # the server announced that it closes the connection after this response
         self.response_count = 0
-        self._buffer = bytearray()
-        self._status = 0
-        self._headers: tuple[tuple[str, str], ...] = ()
-        self._body = bytearray()
-        self._remaining_bytes = 0
-        self._trailer_count = 0
-        self._state: _State = self._parse_head
+        self._start_response(b"")
 
     @property
     def is_idle(self) -> bool:
         """Whether no partial response is buffered."""
-        return self._state == self._parse_head and not self._buffer
+        return self._head is None and not self._connection.trailing_data[0]
 
     def feed(self, data: bytes) -> list[HttpResponse]:
         """Return the responses that ``data`` completes. Raises UnexpectedOutput after invalid data."""
-        if self.failure is not None:
-            raise self.failure
-        self._buffer += data
-        responses: list[HttpResponse] = []
-        try:
-            while self._state(responses):
-                pass
-        except UnexpectedOutput as exc:
-            self.failure = exc
-            self._buffer.clear()
-            if not responses:
-                raise
-        return responses
+        return self._parse(data or None)
+
+    def feed_eof(self) -> list[HttpResponse]:
+        """Handle the end of the connection: complete a response without a length, or raise if truncated."""
+        return self._parse(None if self.is_idle else b"")
 
     def take_partial_body(self) -> HttpResponse:
         """Remove and return the body received so far, so that a long response need not fit in memory.
 
         The body of an error response stays buffered, and an empty part is returned instead.
         """
-        if self._status != 200:
+        if self._head is None or self._head.status != 200:
             return HttpResponse(200)
-        part = HttpResponse(200, self._headers, bytes(self._body))
+        part = replace(self._head, body=bytes(self._body))
         self._body.clear()
         return part
 
-    def feed_eof(self) -> list[HttpResponse]:
-        """Handle the end of the connection: complete a response without a length, or raise if truncated."""
+    def _start_response(self, data: bytes) -> None:
+        # h11 does not pipeline as a client, so each response gets a connection and a request of its own.
+        self._connection = h11.Connection(h11.CLIENT, max_incomplete_event_size=MAX_HEADER_BYTES)
+        self._connection.send(_PLACEHOLDER_REQUEST)
+        if data:
+            self._connection.receive_data(data)
+        self._start = data[:_EXCERPT_BYTES]
+        self._head: HttpResponse | None = None
+        self._body = bytearray()
+
+    def _parse(self, data: bytes | None) -> list[HttpResponse]:
+        """Like h11, take empty ``data`` for the end of the connection."""
         if self.failure is not None:
             raise self.failure
+        if data is None:
+            return []
+        self._connection.receive_data(data)
+        self._start += data[: _EXCERPT_BYTES - len(self._start)]
         responses: list[HttpResponse] = []
-        if self._state == self._parse_body_until_eof:
-            self._finish_response(responses)
-        elif not self.is_idle:
-            self.failure = UnexpectedOutput("The connection closed in the middle of a response.")
+        try:
+            while (response := self._read_response()) is not None:
+                responses.append(response)
+        except h11.RemoteProtocolError as exc:
+            problem = f"A response is not valid HTTP: {sanitize(str(exc), 120)}."
+            self.failure = UnexpectedOutput(
+                problem if data else "The connection closed in the middle of a response."
+            )
+        except UnexpectedOutput as exc:
+            self.failure = exc
+        if self.failure is not None and not responses:
             raise self.failure
         return responses
 
-    def _parse_head(self, responses: list[HttpResponse]) -> bool:
-        """Parse the status line and the headers. Return False if more data is needed."""
-        buffer = self._buffer
-        if not buffer:
-            return False
-        if buffer[:7] != b"HTTP/1."[: len(buffer)]:  # the buffer may hold only part of that prefix
-            raise self._make_not_http_error(bytes(buffer[:40]))
-        end = buffer.find(b"\r\n\r\n", 0, MAX_HEADER_BYTES + 4)
-        if end < 0:
-            if len(buffer) > MAX_HEADER_BYTES:
-                raise UnexpectedOutput("The headers of a response are too long.")
-            return False
-        status_line, *header_lines = bytes(buffer[:end]).split(b"\r\n")
-        del buffer[: end + 4]
-        match = _STATUS_LINE_PATTERN.match(status_line)
-        if match is None:
-            raise self._make_not_http_error(status_line)
-        headers = tuple(map(_parse_header, header_lines))
-        status = int(match[1])
-        if status < 200:  # an interim response, which is skipped
-            if status == 101:
-                raise UnexpectedOutput("The server unexpectedly switched to another protocol.")
-            return True
-        self._status, self._headers = status, headers
-        self._body.clear()
-        self._state = self._choose_body_state(responses)
-        return True
+    def _read_response(self) -> HttpResponse | None:
+        """Return the next response, or None if more data is needed. Interim responses are skipped."""
+        # h11 would wait for the end of a header, which a port that speaks another protocol never sends.
+        if not b"HTTP/1.".startswith(self._start[:7]):
+            raise self._make_not_http_error()
+        while (event := self._connection.next_event()) is not h11.NEED_DATA:
+            if isinstance(event, h11.Response):
+                headers = tuple((name.decode(), value.decode("latin-1")) for name, value in event.headers)
+                self._head = HttpResponse(event.status_code, headers)
+            elif isinstance(event, h11.Data):
+                self._body += event.data
+                if len(self._body) > MAX_BODY_BYTES:
+                    raise UnexpectedOutput(f"A response is longer than {MAX_BODY_BYTES // 1024 // 1024} MiB.")
+            elif isinstance(event, h11.EndOfMessage) and self._head is not None:
+                response = replace(self._head, body=bytes(self._body))
+                remaining_data, is_closed = self._connection.trailing_data
+                self.closing |= is_closed or self._connection.their_state is h11.MUST_CLOSE
+                self.response_count += 1
+                self._start_response(remaining_data)
+                return response
+        return None
 
-    def _choose_body_state(self, responses: list[HttpResponse]) -> _State:
-        """Return the parser state for the body of the current response. An empty body completes it."""
-        fields = dict(reversed(self._headers))  # the first of repeated headers wins
-        if "close" in fields.get("connection", "").lower():
-            self.closing = True
-        encoding = fields.get("transfer-encoding", "").lower().strip()
-        length = fields.get("content-length")
-        if self._status in (204, 304):  # these never have a body
-            length, encoding = "0", ""
-        if encoding == "chunked":
-            return self._parse_chunk_size
-        if encoding:
-            raise UnexpectedOutput(
-                f"A response has the unknown transfer encoding {sanitize(encoding, 40)!r}."
-            )
-        if length is None:
-            self.closing = True
-            return self._parse_body_until_eof
-        is_number = length.isascii() and length.isdigit() and len(length) <= 12
-        if not is_number or int(length) > MAX_BODY_BYTES:
-            raise UnexpectedOutput(f"A response has the invalid length {sanitize(length, 40)!r}.")
-        self._remaining_bytes = int(length)
-        if self._remaining_bytes:
-            return self._parse_sized_body
-        self._finish_response(responses)
-        return self._parse_head
-
-    def _parse_sized_body(self, responses: list[HttpResponse]) -> bool:
-        if not self._take_body_bytes(self._remaining_bytes):
-            return False
-        self._finish_response(responses)
-        return True
-
-    def _parse_body_until_eof(self, responses: list[HttpResponse]) -> bool:
-        self._body += self._buffer
-        self._buffer.clear()
-        self._check_body_size()
-        return False
-
-    def _parse_chunk_size(self, responses: list[HttpResponse]) -> bool:
-        line = self._take_line()
-        if line is None:
-            return False
-        match = _CHUNK_SIZE_PATTERN.match(line)
-        if match is None:
-            raise UnexpectedOutput("A chunk of a response has an invalid size.")
-        self._remaining_bytes = int(match[1], 16)
-        if self._remaining_bytes > MAX_BODY_BYTES:
-            raise UnexpectedOutput("A chunk of a response is too large.")
-        # A chunk of size 0 ends the body.
-        self._state = self._parse_chunk if self._remaining_bytes else self._parse_trailer
-        return True
-
-    def _parse_chunk(self, responses: list[HttpResponse]) -> bool:
-        """Parse the data of a chunk and the line break after it. Return False if more data is needed."""
-        if self._remaining_bytes:
-            if not self._take_body_bytes(self._remaining_bytes):
-                return False
-            self._check_body_size()
-        if len(self._buffer) < 2:
-            return False
-        if self._buffer[:2] != b"\r\n":
-            raise UnexpectedOutput("A chunk of a response is longer than its declared size.")
-        del self._buffer[:2]
-        self._state = self._parse_chunk_size
-        return True
-
-    def _parse_trailer(self, responses: list[HttpResponse]) -> bool:
-        """Skip one line of the trailer. An empty line completes the response."""
-        line = self._take_line()
-        if line is None:
-            return False
-        if line:
-            self._trailer_count += 1
-            if self._trailer_count > _MAX_TRAILER_LINES:
-                raise UnexpectedOutput("The trailer of a response is too long.")
-            return True
-        self._finish_response(responses)
-        return True
-
-    def _take_body_bytes(self, count: int) -> bool:
-        """Move up to ``count`` buffered bytes to the body, and return whether all were available."""
-        piece = self._buffer[:count]
-        self._body += piece
-        del self._buffer[: len(piece)]
-        self._remaining_bytes = count - len(piece)
-        return not self._remaining_bytes
-
-    def _take_line(self) -> bytes | None:
-        """Remove and return the next line from the buffer, or None if it is not complete yet."""
-        end = self._buffer.find(b"\r\n", 0, _MAX_LINE_BYTES + 2)
-        if end < 0:
-            if len(self._buffer) > _MAX_LINE_BYTES:
-                raise UnexpectedOutput("A line of a response is too long.")
-            return None
-        line = bytes(self._buffer[:end])
-        del self._buffer[: end + 2]
-        return line
-
-    def _check_body_size(self) -> None:
-        if len(self._body) > MAX_BODY_BYTES:
-            raise UnexpectedOutput(f"A response is longer than {MAX_BODY_BYTES // 1024 // 1024} MiB.")
-
-    def _finish_response(self, responses: list[HttpResponse]) -> None:
-        responses.append(HttpResponse(self._status, self._headers, bytes(self._body)))
-        self.response_count += 1
-        self._body.clear()
-        self._trailer_count = 0
-        self._state = self._parse_head
-
-    def _make_not_http_error(self, start: bytes) -> UnexpectedOutput:
-        excerpt = sanitize(start.decode("latin-1"), 40)
+    def _make_not_http_error(self) -> UnexpectedOutput:
+        excerpt = sanitize(self._start.decode("latin-1"), _EXCERPT_BYTES)
         if not self.response_count:
             return NoGateway(
                 f"The port does not speak HTTP/1.1; its response begins with {excerpt!r}.",

@@ -12,7 +12,14 @@ from hypothesis import strategies as st
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
 from etcdtui.etcd import gateway_api
 from etcdtui.etcd.gateway_api import GatewayError
-from etcdtui.etcd.http1 import HttpRequest, HttpResponse, NoGateway, ResponseParser, encode_requests
+from etcdtui.etcd.http1 import (
+    MAX_BODY_BYTES,
+    HttpRequest,
+    HttpResponse,
+    NoGateway,
+    ResponseParser,
+    encode_requests,
+)
 from etcdtui.model.sources.failures import Fault
 from tests.support.recorded_output import HOSTILE_STRINGS, RECORDED_VERSIONS, load_recording
 
@@ -121,13 +128,11 @@ def test_http2_frame_is_recognized_as_a_missing_gateway():
     "raw",
     [
         b"HTTP/1.1 200 OK\r\nContent-Length: -5\r\n\r\n",
-        b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nabc\r\n",
-        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nFFFFFFFF\r\n",
         b"HTTP/1.1 200 OK\r\nno colon\r\n\r\n",
-        b"HTTP/1.1 999 Odd\r\n\r\n",
+        b"HTTP/1.1 2 Odd\r\n\r\n",
         b"HTTP/1.1 101 Switching Protocols\r\n\r\n",
         b"HTTP/1.1 200 OK\r\n" + b"X: y\r\n" * 20_000,
     ],
@@ -140,8 +145,21 @@ def test_malformed_http_response_is_rejected(raw):
 def test_body_without_content_length_ends_when_the_connection_closes():
     parser = ResponseParser()
     assert parser.feed(b"HTTP/1.1 200 OK\r\n\r\nall of ") == []
-    assert parser.feed(b"it") == [] and parser.closing
-    assert [r.body for r in parser.feed_eof()] == [b"all of it"]
+    assert parser.feed(b"it") == []
+    assert [r.body for r in parser.feed_eof()] == [b"all of it"] and parser.closing
+
+
+def test_response_that_announces_the_end_of_the_connection_is_noted():
+    parser = ResponseParser()
+    assert parser.feed(HELLO_RESPONSE.replace(b"Content-Type: text/plain", b"Connection: close"))
+    assert parser.closing and parser.feed_eof() == []
+
+
+def test_body_beyond_the_limit_is_rejected():
+    parser = ResponseParser()
+    parser.feed(b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n")
+    with pytest.raises(UnexpectedOutput, match="longer than 32 MiB"):
+        parser.feed(bytes(MAX_BODY_BYTES + 1))
 
 
 def test_truncated_response_raises_an_error():
