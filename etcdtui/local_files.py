@@ -12,6 +12,7 @@ import os
 import shlex
 import stat
 import sys
+import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
@@ -359,22 +360,34 @@ def compute_sha256(path: Path, cancelled: CancelEvent | None = None) -> str:
     return digest.hexdigest()
 
 
-def write_file_atomically(target: Path, content: bytes) -> None:
+def write_file_atomically(
+    target: Path, content: bytes, *, is_public: bool = False, sync: bool = True
+) -> None:
     """Write a small file atomically, replacing its previous version. Raises LocalFileError.
 
-    Each process uses its own ``.part`` file, so that it never renames another process's partial file.
+    Each thread of each process uses its own ``.part`` file, so that it never renames another's partial file.
+    With ``is_public``, every user can read the file, regardless of the umask. Without ``sync``, a crash of
+    this machine may lose it.
     """
-    part_path = target.with_name(f"{target.name}.{os.getpid()}{PART_SUFFIX}")
+    part_path = target.with_name(f"{target.name}.{threading.get_native_id()}{PART_SUFFIX}")
     with translate_os_errors(f"{target} cannot be written"):
         with contextlib.suppress(FileNotFoundError):
             part_path.unlink()
         fd = os.open(part_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
-        with os.fdopen(fd, "wb") as file:
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(part_path, target)
-        sync_directory(target.parent)
+        try:
+            with os.fdopen(fd, "wb") as file:
+                if is_public:
+                    os.fchmod(fd, 0o644)
+                file.write(content)
+                if sync:
+                    file.flush()
+                    os.fsync(fd)
+            os.replace(part_path, target)
+        except OSError:
+            part_path.unlink(missing_ok=True)
+            raise
+        if sync:
+            sync_directory(target.parent)
 
 
 def make_file_exists_error(path: Path) -> NotAllowed:

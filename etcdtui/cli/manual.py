@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import re
 import shutil
 import sys
@@ -34,15 +35,16 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_help_command(options: argparse.Namespace) -> int:
-    from etcdtui.cli.pager import show_in_pager
+    import pydoc
 
     query = " ".join(options.topic).strip()
     text = _format_topic(query) if query else _format_table_of_contents()
-    text = text.rstrip() + "\n"
-    if show_in_pager(text):
-        return 0
+    os.environ.pop("MANPAGER", None)  # it expects the output of man, and would win over PAGER
+    # less needs -R for styles. With FX, it exits if the text fits on the screen, and leaves the text there.
+    os.environ["LESS"] = f"-R {os.environ.get('LESS', '-FX')}"
     try:
-        print(text, end="", flush=True)
+        pydoc.pager(text.rstrip() + "\n")
+        sys.stdout.flush()
     except BrokenPipeError:  # closed by head or less
         silence_stream(sys.stdout)
     return 0
@@ -64,12 +66,11 @@ def _format_topic(query: str) -> str:
 
 
 def _render_markdown(markdown: str) -> str:
-    from etcdtui.cli.pager import can_pager_show_colour
     from etcdtui.manual.pages import LINK_PATTERN
     from etcdtui.ui.documents.page_text import render_for_terminal
 
     width = min(shutil.get_terminal_size().columns, MAX_TEXT_WIDTH)
-    styled = can_use_colour(sys.stdout) and can_pager_show_colour()
+    styled = can_use_colour(sys.stdout)
     return render_for_terminal(LINK_PATTERN.sub(_spell_out_link, markdown), width, styled=styled)
 
 

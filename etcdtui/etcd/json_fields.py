@@ -2,6 +2,8 @@
 
 Both have the same field names. 64-bit numbers are strings in one and numbers in the other. Fields that are
 zero, false or empty are omitted. Invalid values raise UnexpectedOutput.
+
+msgspec is not used, because its import would delay the first verdict.
 """
 
 from __future__ import annotations

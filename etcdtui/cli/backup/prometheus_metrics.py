@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.terminal_output import print_line
-from etcdtui.local_files import PART_SUFFIX, LocalFileError, translate_os_errors
+from etcdtui.local_files import LocalFileError, write_file_atomically
 from etcdtui.model.backups.locations import Backup, Location, LocationKind
 from etcdtui.model.cluster.storage.backup_inventory import (
     describe_outdating_event,
@@ -24,7 +25,9 @@ if TYPE_CHECKING:
 
     from etcdtui.procedures.backup.rehearsal import RehearsalResult
 
-_BACKUP_METRIC_HELP = {
+_Sample = tuple[str, float, dict[str, str]]  # metric, value and labels
+
+_METRIC_HELP = {
     "etcdtui_backup_last_proven_timestamp_seconds": "When this location's last verified backup was taken.",
     "etcdtui_backup_last_proven_size_bytes": "Size of both files of that backup.",
     "etcdtui_backup_last_proven_revision": "The etcd revision in that backup.",
@@ -34,18 +37,10 @@ _BACKUP_METRIC_HELP = {
     "etcdtui_backup_last_run_timestamp_seconds": "Time of the backup run that wrote this file.",
     "etcdtui_backup_last_run_success": "Whether that run stored a verified backup in every location (1) or "
     "not (0).",
-}
-
-_REHEARSAL_METRICS: dict[str, tuple[str, Callable[[RehearsalResult], float]]] = {
-    "etcdtui_rehearsal_timestamp_seconds": (
-        "When this snapshot was rehearsed.",
-        lambda result: result.started_at,
-    ),
-    "etcdtui_rehearsal_success": (
-        "Whether the restored data matched the snapshot (1), or the rehearsal failed or could not run (0).",
-        lambda result: float(result.outcome.value == "ok"),
-    ),
-    "etcdtui_rehearsal_duration_seconds": ("How long the rehearsal took.", lambda result: result.seconds),
+    "etcdtui_rehearsal_timestamp_seconds": "When this snapshot was rehearsed.",
+    "etcdtui_rehearsal_success": "Whether the restored data matched the snapshot (1), or the rehearsal "
+    "failed or could not run (0).",
+    "etcdtui_rehearsal_duration_seconds": "How long the rehearsal took.",
 }
 
 
@@ -54,11 +49,7 @@ def format_backup_metrics(view: ClusterView, *, success: bool | None = None) -> 
 
     ``success`` is the result of the backup run, or None if no backup was taken.
     """
-    samples: dict[str, list[str]] = {}
-
-    def add_sample(metric: str, value: float, **labels: str) -> None:
-        samples.setdefault(metric, []).append(_format_sample(metric, value, **labels))
-
+    samples: list[_Sample] = []
     # A series keeps its labels whether or not a host has answered.
     former_names = {Location(LocationKind.HOST, host.name): host.former_name for host in view.hosts}
     for location, is_listed in _list_locations(view):
@@ -66,27 +57,22 @@ def format_backup_metrics(view: ClusterView, *, success: bool | None = None) -> 
         # The alerts take every other kind for a copy off the cluster.
         kind = LocationKind.HOST if location.is_on_cluster else location.kind
         labels = {"cluster": view.storage_name, "place": place, "kind": kind.value}
-        add_sample("etcdtui_backup_place_listed", int(is_listed), **labels)
+        samples.append(("etcdtui_backup_place_listed", int(is_listed), labels))
         last_verified = _find_last_verified(view, location)
         if last_verified is not None and last_verified.taken_at is not None:
-            add_sample("etcdtui_backup_last_proven_timestamp_seconds", last_verified.taken_at, **labels)
-            add_sample("etcdtui_backup_last_proven_size_bytes", last_verified.size, **labels)
-            add_sample("etcdtui_backup_last_proven_revision", last_verified.revision or 0, **labels)
+            samples.append(("etcdtui_backup_last_proven_timestamp_seconds", last_verified.taken_at, labels))
+            samples.append(("etcdtui_backup_last_proven_size_bytes", last_verified.size, labels))
+            samples.append(("etcdtui_backup_last_proven_revision", last_verified.revision or 0, labels))
             is_outdated = bool(describe_outdating_event(view, last_verified))
-            add_sample("etcdtui_backup_last_proven_outdated", int(is_outdated), **labels)
+            samples.append(("etcdtui_backup_last_proven_outdated", int(is_outdated), labels))
     if success is not None:
-        samples |= _make_run_samples(view.storage_name, view.now, success)
-    return _format_metrics(
-        {metric: (_BACKUP_METRIC_HELP[metric], values) for metric, values in samples.items()}
-    )
+        samples += _make_run_samples(view.storage_name, view.now, success)
+    return _format_metrics(samples)
 
 
 def format_failed_backup_metrics(cluster: str, now: float) -> str:
     """Format the metrics of a backup that failed before anything was read. ``cluster`` may be empty."""
-    run_samples = _make_run_samples(cluster, now, success=False)
-    return _format_metrics(
-        {metric: (_BACKUP_METRIC_HELP[metric], samples) for metric, samples in run_samples.items()}
-    )
+    return _format_metrics(_make_run_samples(cluster, now, success=False))
 
 
 def format_rehearsal_metrics(results: Sequence[RehearsalResult]) -> str:
@@ -94,61 +80,47 @@ def format_rehearsal_metrics(results: Sequence[RehearsalResult]) -> str:
     # A series must not appear twice. If several files have the same name, a failure takes precedence.
     failed_last = sorted(results, key=lambda result: result.outcome.value != "ok")
     unique_results = {(result.cluster, result.snapshot.name): result for result in failed_last}
-    metrics: dict[str, tuple[str, list[str]]] = {}
-    for metric, (help_text, get_value) in _REHEARSAL_METRICS.items():
-        samples = [
-            _format_sample(metric, get_value(result), cluster=result.cluster, snapshot=result.snapshot.name)
-            for result in unique_results.values()
+    samples: list[_Sample] = []
+    for (cluster, snapshot), result in unique_results.items():
+        labels = {"cluster": cluster, "snapshot": snapshot}
+        samples += [
+            ("etcdtui_rehearsal_timestamp_seconds", result.started_at, labels),
+            ("etcdtui_rehearsal_success", int(result.outcome.value == "ok"), labels),
+            ("etcdtui_rehearsal_duration_seconds", result.seconds, labels),
         ]
-        metrics[metric] = (help_text, samples)
-    return _format_metrics(metrics)
+    return _format_metrics(samples)
 
 
 def format_failed_rehearsal_metrics(cluster: str) -> str:
     """Format the metrics of a rehearsal that ended early. ``cluster`` is empty if unknown."""
-    metric = "etcdtui_rehearsal_success"
-    help_text, _ = _REHEARSAL_METRICS[metric]
-    failure_sample = _format_sample(metric, 0, cluster=cluster, snapshot="")
-    return _format_metrics({metric: (help_text, [failure_sample])})
+    return _format_metrics([("etcdtui_rehearsal_success", 0, {"cluster": cluster, "snapshot": ""})])
 
 
-def _make_run_samples(cluster: str, now: float, success: bool) -> dict[str, list[str]]:
-    metrics = {
-        "etcdtui_backup_last_run_timestamp_seconds": now,
-        "etcdtui_backup_last_run_success": float(success),
-    }
-    return {metric: [_format_sample(metric, value, cluster=cluster)] for metric, value in metrics.items()}
+def _make_run_samples(cluster: str, now: float, success: bool) -> list[_Sample]:
+    return [
+        ("etcdtui_backup_last_run_timestamp_seconds", now, {"cluster": cluster}),
+        ("etcdtui_backup_last_run_success", int(success), {"cluster": cluster}),
+    ]
 
 
-def _format_sample(metric: str, value: float, **labels: str) -> str:
-    label_text = ",".join(
-        f'{name}="{_escape_label_value(label_value)}"' for name, label_value in labels.items()
-    )
-    return f"{metric}{{{label_text}}} {value:.17g}"
+def _format_metrics(samples: Sequence[_Sample]) -> str:
+    from prometheus_client import Metric, generate_latest  # slow to import
 
-
-def _format_metrics(samples: Mapping[str, tuple[str, Sequence[str]]]) -> str:
-    """Format a metrics file from the help text and the samples of each metric."""
-    lines: list[str] = []
-    for metric, (help_text, sample_lines) in samples.items():
-        lines += [f"# HELP {metric} {help_text}", f"# TYPE {metric} gauge", *sample_lines]
-    return "\n".join(lines) + "\n"
+    metrics = {name: Metric(name, _METRIC_HELP[name], "gauge") for name, _, _ in samples}
+    for name, value, labels in samples:
+        # The name of a file may have bytes that are not UTF-8.
+        valid_labels = {label: text.encode(errors="replace").decode() for label, text in labels.items()}
+        metrics[name].add_sample(name, valid_labels, value)
+    return generate_latest(SimpleNamespace(collect=metrics.values)).decode()
 
 
 def write_metrics_file(path: Path, content: str) -> None:
     """Write the file atomically. It holds no secrets, so it is world-readable. Raises LocalFileError."""
-    with translate_os_errors(f"{path} cannot be written"):
-        if path.is_dir():
-            raise LocalFileError(
-                f"{path} cannot be written: it is a directory.", "Pass a file name to --metrics-file."
-            )
-        partial_path = path.with_name(f".{path.name}{PART_SUFFIX}")
-        partial_path.unlink(missing_ok=True)
-        fd = os.open(partial_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, 0o644)
-        with os.fdopen(fd, "w", encoding="utf-8") as file:
-            os.fchmod(fd, 0o644)  # regardless of the umask: the collector runs as another user
-            file.write(content)
-        os.replace(partial_path, path)
+    if os.path.isdir(path):
+        raise LocalFileError(
+            f"{path} cannot be written: it is a directory.", "Pass a file name to --metrics-file."
+        )
+    write_file_atomically(path, content.encode(), is_public=True)  # the collector runs as another user
 
 
 class MetricsFile:
@@ -200,7 +172,3 @@ def _find_last_verified(view: ClusterView, location: Location) -> Backup | None:
         if is_from_other_cluster(view, backup) is False:
             return backup
     return None
-
-
-def _escape_label_value(label_value: str) -> str:
-    return label_value.replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -17,6 +16,7 @@ from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR, Commands, SharedOptions, parse_local_path
 from etcdtui.cli.saved_files import has_terminal, lend_standard_input
 from etcdtui.errors import ConfigError, EtcdTuiError
+from etcdtui.etcd.go_duration import parse_go_duration
 from etcdtui.model.logs.entries import LogLevel
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS, LogRequest, LogSource, is_same_node
 from etcdtui.text import join_with_and, sanitize
@@ -29,8 +29,6 @@ if TYPE_CHECKING:
 HOSTS_TIMEOUT = 12.0  # seconds to find out how each host is reached
 MAX_SPAN_SECONDS = 10 * 365 * 86400
 _LEVELS = {"noise": LogLevel.NOISE, "info": LogLevel.DEBUG, "warn": LogLevel.WARN, "error": LogLevel.ERROR}
-_UNIT_SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-_SPAN_PART_PATTERN = re.compile(r"(\d{1,9}(?:\.\d+)?) ?(s|m|h|d)(?:ec|in)? ?")
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -87,12 +85,9 @@ def _parse_since(argument: str) -> LogRequest:
     text = argument.strip()
     if text == "all":
         return LogRequest()
-    if text and not _SPAN_PART_PATTERN.sub("", text):
-        seconds = sum(
-            float(number) * _UNIT_SECONDS[unit] for number, unit in _SPAN_PART_PATTERN.findall(text)
-        )
-        if 0 < seconds <= MAX_SPAN_SECONDS:
-            return LogRequest(span_seconds=seconds)
+    seconds = parse_go_duration(text) or 0.0
+    if 0 < seconds <= MAX_SPAN_SECONDS:
+        return LogRequest(span_seconds=seconds)
     try:
         since = datetime.fromisoformat(text).timestamp()
     except (ValueError, OverflowError, OSError):

@@ -83,6 +83,7 @@ def parse_url_host(url: str) -> str:
 
 def _parse_url_authority(url: str) -> str:
     """Return the host and port of a URL."""
+    # urlsplit lowers the case of a host, and raises for a masked address such as [x-ipv6-0000000001-x].
     _, _, after_scheme = url.partition("://")
     authority, _, _ = after_scheme.partition("/")
     return authority

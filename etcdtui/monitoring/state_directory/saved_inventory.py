@@ -106,6 +106,7 @@ def load_inventory(path: Path, api_cluster: str = "") -> Inventory:
 
 
 def _read_inventory_file(path: Path) -> Inventory:
+    # msgspec is not used, because its import would delay the first connection.
     try:
         raw = json.loads(path.read_text(encoding="utf-8"))
         members = _parse_member_list(raw["members"]) if raw.get("members") else None

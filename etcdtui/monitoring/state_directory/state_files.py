@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
-import tempfile
 from pathlib import Path
 
 from etcdtui.config.cluster_names import qualify_name
+from etcdtui.local_files import LocalFileError, write_file_atomically
 from etcdtui.model.backups.file_names import make_safe_name
 
 
@@ -26,12 +25,6 @@ def make_state_file_name(cluster: str) -> str:
 
 def write_json_atomically(path: Path, data: object) -> None:
     """Write ``data`` to ``path`` as JSON, atomically. A full or read-only disk is ignored."""
-    with contextlib.suppress(OSError):
+    with contextlib.suppress(OSError, LocalFileError):
         path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-        handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=".new")
-        try:
-            with os.fdopen(handle, "w", encoding="utf-8") as file:
-                json.dump(data, file)
-            os.replace(temporary, path)
-        except OSError:
-            os.unlink(temporary)
+        write_file_atomically(path, json.dumps(data).encode(), sync=False)  # a poll must not wait for it

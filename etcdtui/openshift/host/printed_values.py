@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import calendar
 import re
+import ssl
 from collections.abc import Iterable, Mapping, Sequence
 
 from etcdtui.model.cluster.platform import DiskSpace
 
 _DF_PATTERN = re.compile(r"\s(\d{1,20})\s+(-?\d{1,20})\s+(-?\d{1,20})\s+(?:\d+%|-)\s+(/.*)")
-_OPENSSL_DATE_PATTERN = re.compile(r"([A-Z][a-z]{2}) +(\d{1,2}) (\d\d):(\d\d):(\d\d) ([1-9]\d{3}) GMT\Z")
-_MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 
 
 def group_by_keyword(lines: Iterable[str]) -> dict[str, list[str]]:
@@ -47,9 +45,7 @@ def parse_disk_space(blocks: str, inodes: str = "") -> DiskSpace | None:
 
 def parse_openssl_date(text: str) -> float | None:
     """Parse a date such as ``Nov 23 02:00:04 2026 GMT`` into epoch seconds. Return None if invalid."""
-    match = _OPENSSL_DATE_PATTERN.match(text.strip())
-    if match is None or match[1] not in _MONTHS:
+    try:
+        return float(ssl.cert_time_to_seconds(text.strip()))
+    except ValueError:
         return None
-    day, hour, minute, second, year = (int(match[i]) for i in range(2, 7))
-    month = _MONTHS.index(match[1]) + 1
-    return float(calendar.timegm((year, month, day, hour, minute, second, 0, 0, 0)))

@@ -102,9 +102,9 @@ def test_metrics_record_success_interruption_and_usage_errors(tmp_path, monkeypa
 
     monkeypatch.setattr(rehearsal, "rehearse_restore", cancel)
     assert main.main([*args, "--cluster", "prod"]) == EXIT_INTERRUPTED
-    assert metrics.read_text().endswith('etcdtui_rehearsal_success{cluster="prod",snapshot=""} 0\n')
+    assert metrics.read_text().endswith('etcdtui_rehearsal_success{cluster="prod",snapshot=""} 0.0\n')
     assert main.main(args) == EXIT_INTERRUPTED
     missing_file_args = [arg if arg != str(snapshot) else str(tmp_path / "nosuch") for arg in args]
     metrics.write_text(good)
     assert main.main(missing_file_args) == 64
-    assert metrics.read_text().endswith('etcdtui_rehearsal_success{cluster="",snapshot=""} 0\n')
+    assert metrics.read_text().endswith('etcdtui_rehearsal_success{cluster="",snapshot=""} 0.0\n')

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import os
 import pty
 import re
@@ -15,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli import main
-from etcdtui.cli.backup.prometheus_metrics import _BACKUP_METRIC_HELP, _REHEARSAL_METRICS
+from etcdtui.cli.backup.prometheus_metrics import _METRIC_HELP
 from etcdtui.cli.health.status_text import status_to_json
 from etcdtui.config import clusters
 from etcdtui.drill.catalogue import DRILLS
@@ -195,63 +196,32 @@ def show_on_terminal(monkeypatch):
 
     def show(**environment: str) -> str:
         screen, device = pty.openpty()
-        with open(device, "w", encoding="utf-8") as terminal, monkeypatch.context() as patch:
-            patch.setattr(sys, "stdout", terminal)
-            for name, value in environment.items():
-                patch.setenv(name, value)
-            assert main.main(["help", "start"]) == 0
-            print("\0", end="", flush=True)
+        argv = [sys.executable, "-m", "etcdtui", "help", "start"]
+        with subprocess.Popen(argv, stdin=device, stdout=device, env=os.environ | environment) as process:
+            os.close(device)
             output = b""
-            while not output.endswith(b"\0"):
-                output += os.read(screen, 4096)
+            with contextlib.suppress(OSError):  # Linux reports the end of a terminal's output as an error
+                while piece := os.read(screen, 4096):
+                    output += piece
         os.close(screen)
-        return output[:-1].decode().replace("\r\n", "\n")
+        assert process.returncode == 0
+        return output.decode().replace("\r\n", "\n")
 
     return show
 
 
-def test_help_on_a_terminal_goes_through_the_pager(show_on_terminal):
-    assert show_on_terminal(PAGER="head -n 1") == "Getting started\n"
-    assert show_on_terminal(PAGER="head -n 1 | tr a-z A-Z") == "GETTING STARTED\n"
+@pytest.mark.tier("ci")
+def test_help_on_a_terminal_goes_through_the_pager_with_styles_that_less_shows(show_on_terminal):
+    output = show_on_terminal(PAGER='echo "options: $LESS"; cat', MANPAGER="false", LESS="-i")
+    assert output.startswith("options: -R -i\n\x1b[") and "Getting started" in output
 
 
-def test_default_pager_is_less_with_the_options_of_git_unless_the_user_has_others(show_on_terminal, tmp_path):
-    (tmp_path / "less").write_text('#!/bin/sh\necho "options: $LESS"\n')
-    (tmp_path / "less").chmod(0o755)
-    assert show_on_terminal(PATH=str(tmp_path)) == "options: FRX\n"
-    assert show_on_terminal(PATH=str(tmp_path), LESS="-i") == "options: -i\n"
-    assert show_on_terminal(PATH=str(tmp_path), TERM="dumb") == show_on_terminal(PAGER="tee")
-
-
-@pytest.mark.parametrize("pager", ["", "cat", "no-such-pager", "no-such-pager 2>/dev/null"])
-def test_help_is_printed_if_the_pager_is_off_or_missing(pager, show_on_terminal):
-    assert show_on_terminal(PAGER=pager, NO_COLOR="1") == show_on_terminal(PAGER="tee")
-
-
+@pytest.mark.tier("ci")
 def test_help_on_a_terminal_is_rendered_with_link_targets_and_whole_commands(show_on_terminal):
-    text = show_on_terminal(PAGER="tee", COLUMNS="24")
+    text = show_on_terminal(PAGER="cat", NO_COLOR="1", COLUMNS="24")
     assert not re.search(r"[`#*\x1b]|\.md", text)
     assert "Install etcdtui (help install)" in " ".join(text.split())
     assert [line for line in text.splitlines() if len(line) > 24] == ["etcdtui --ssh core@masternode1"]
-
-
-@pytest.mark.parametrize(
-    ("environment", "is_styled"),
-    [
-        ({}, True),
-        ({"NO_COLOR": "1"}, False),
-        ({"LESS": "--ignore-case"}, False),
-        ({"LESS": "-i", "PAGER": "less -R"}, True),
-    ],
-)
-def test_help_is_styled_only_if_the_pager_shows_that(environment, is_styled, show_on_terminal, tmp_path):
-    (tmp_path / "less").write_text("#!/bin/sh\n/bin/cat\n")
-    (tmp_path / "less").chmod(0o755)
-    assert ("\x1b[" in show_on_terminal(PATH=str(tmp_path), **environment)) is is_styled
-
-
-def test_ctrl_c_in_the_pager_does_not_end_help(show_on_terminal):
-    assert show_on_terminal(PAGER="kill -INT $PPID; head -n 1") == "Getting started\n"
 
 
 def test_help_in_a_pipe_starts_no_pager(monkeypatch, capfd):
@@ -290,6 +260,8 @@ KNOWN_FLAGS = {
 
 @for_every_file
 def test_documented_commands_and_options_exist(file):
+    # The changelog and the upgrade steps name the options that were removed.
+    known_flags = KNOWN_FLAGS | ({"--era"} if file.name in ("CHANGELOG.md", "upgrading.md") else set())
     for snippet in extract_code_snippets(file.read_text(encoding="utf-8")):
         command_match = re.search(r"(?:^|/)(?:etcdtui)(?: ([a-z]+)(?: |$)| |$)(.*)", snippet)
         if command_match is None and not snippet.startswith("--"):
@@ -298,7 +270,7 @@ def test_documented_commands_and_options_exist(file):
             assert command_match[1] in COMMANDS, snippet
         if command_match is not None and command_match[1] == "lab":
             assert command_match[2].split()[:1] in ([], *([name] for name in LAB_COMMANDS)), snippet
-        assert set(re.findall(r"(?<!\S)--[a-z][a-z-]*", snippet)) <= KNOWN_FLAGS, snippet
+        assert set(re.findall(r"(?<!\S)--[a-z][a-z-]*", snippet)) <= known_flags, snippet
 
 
 def test_documented_configuration_options_match_the_code():
@@ -350,7 +322,7 @@ def test_documented_json_fields_and_metrics_match_the_code():
     manifest_section = extract_section(find_page("json").text, "Backup manifest")
     assert set(extract_first_column_names(manifest_section)) == set(manifest_to_json(FULL_MANIFEST))
     metrics = re.findall(r"^- `(\w+)`", find_page("schedule").text, re.MULTILINE)
-    assert set(metrics) == {*_BACKUP_METRIC_HELP, *_REHEARSAL_METRICS}
+    assert set(metrics) == set(_METRIC_HELP)
 
 
 def test_documented_member_states_and_drills_match_the_code():

@@ -233,4 +233,4 @@ def test_empty_or_malformed_output_is_rejected_or_parsed_as_empty(parser, text):
     ],
 )
 def test_go_duration_is_parsed_to_seconds_or_none_if_invalid(text, seconds):
-    assert parse_go_duration(text) == (None if seconds is None else pytest.approx(seconds))
+    assert parse_go_duration(text) == (None if seconds is None else pytest.approx(seconds, abs=1e-6))

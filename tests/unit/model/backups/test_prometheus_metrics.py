@@ -23,6 +23,11 @@ from tests.support.backups.listed_copies import (
 from tests.support.clusters.views import NOW, make_healthy_view
 
 
+def parse_values(text: str) -> dict[str, float]:
+    samples = (line.rpartition(" ") for line in text.splitlines() if not line.startswith("#"))
+    return {series: float(value) for series, _, value in samples}
+
+
 def test_metrics_report_the_latest_verified_backup_of_each_location():
     views = (
         LocationView(
@@ -38,12 +43,12 @@ def test_metrics_report_the_latest_verified_backup_of_each_location():
         LocationView(NEXUS, Reading(None, None, SourceFailure(Fault.UNREACHABLE, "down"), NOW)),
     )
     text = prometheus_metrics.format_backup_metrics(make_healthy_view(locations=views), success=True)
-    labels = 'cluster="prod",place="here",kind="here"'
-    timestamp_sample = f"etcdtui_backup_last_proven_timestamp_seconds{{{labels}}} {TAKEN_AT.timestamp():.17g}"
-    assert timestamp_sample in text.splitlines()
-    assert f"etcdtui_backup_last_proven_revision{{{labels}}} 900" in text.splitlines()
-    assert 'etcdtui_backup_place_listed{cluster="prod",place="nexus",kind="store"} 0' in text.splitlines()
-    assert 'etcdtui_backup_last_run_success{cluster="prod"} 1' in text.splitlines()
+    here = 'cluster="prod",kind="here",place="here"'
+    values = parse_values(text)
+    assert values[f"etcdtui_backup_last_proven_timestamp_seconds{{{here}}}"] == TAKEN_AT.timestamp()
+    assert values[f"etcdtui_backup_last_proven_revision{{{here}}}"] == 900
+    assert values['etcdtui_backup_place_listed{cluster="prod",kind="store",place="nexus"}'] == 0
+    assert values['etcdtui_backup_last_run_success{cluster="prod"}'] == 1
     assert 'place="nexus"' not in "".join(line for line in text.splitlines() if "last_proven" in line)
 
 
@@ -67,7 +72,7 @@ def test_forced_or_future_dated_backup_is_not_reported_as_the_latest():
             make_healthy_view(locations=(LocationView(LOCAL_MACHINE, Reading(copies, NOW)),))
         )
         assert text.count("\netcdtui_backup_last_proven_timestamp_seconds{") == expected_count
-        assert expected_count == 0 or f" {TAKEN_AT.timestamp() - 86400:.17g}\n" in text
+        assert expected_count == 0 or TAKEN_AT.timestamp() - 86400 in parse_values(text).values()
 
 
 def test_metrics_contain_no_duplicate_series():
