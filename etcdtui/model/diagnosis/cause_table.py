@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Self
 
 from etcdtui.guidance.public_code import PublicCode
-from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS
 from etcdtui.model.diagnosis.cause_info import (
     CanReturn,
@@ -67,7 +66,6 @@ class Cause(PublicCode):
         can_return=CanReturn.WITH_ITS_DATA,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.MEMBER_AWAY,
         explained_by=RoutineWork.ROLLOUT | RoutineWork.REBOOT,
         traits=Trait.INCONCLUSIVE | Trait.NO_PROCESS_FOUND | Trait.NEEDS_EVIDENCE,
     )
@@ -80,7 +78,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=180.0,
-        disruption=Disruption.MEMBER_AWAY,
         traits=Trait.UNEXAMINED,
     )
     NOT_LISTED = CauseInfo(
@@ -91,7 +88,6 @@ class Cause(PublicCode):
         can_return=CanReturn.WITH_ITS_DATA,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.MEMBER_RESET,
     )
     UNSTARTED = CauseInfo(
         "never-started",
@@ -102,7 +98,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=600.0,
-        disruption=Disruption.MEMBER_RESET,
         traits=Trait.JOINING | Trait.CHANGES_MEMBERS,
     )
     STARTING = CauseInfo(
@@ -114,7 +109,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=360.0,  # the kubelet's back-off lasts up to 5 minutes
-        disruption=Disruption.MEMBER_AWAY,
         explained_by=RoutineWork.ROLLOUT | RoutineWork.REBOOT,
         traits=Trait.RESTARTING | Trait.JOINING,
     )
@@ -129,7 +123,6 @@ class Cause(PublicCode):
         on_restore=OnRestore.NO_OBSTACLE,
         runs_anywhere=True,
         wait_seconds=1800.0,  # several rollouts may come first
-        disruption=Disruption.MEMBER_RESET,
         traits=Trait.JOINING,
     )
     CATCHING_UP = CauseInfo(
@@ -142,7 +135,6 @@ class Cause(PublicCode):
         on_restore=OnRestore.NO_OBSTACLE,
         runs_anywhere=True,
         wait_seconds=600.0,
-        disruption=Disruption.MEMBER_AWAY,
         traits=Trait.JOINING | Trait.MAY_HIDE_SLOWNESS,
     )
     NO_QUORUM = CauseInfo(
@@ -153,7 +145,6 @@ class Cause(PublicCode):
         can_return=CanReturn.WITH_ITS_DATA,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.NO_SERVICE,
         traits=Trait.DEPENDENT | Trait.MAY_HIDE_SLOWNESS,
     )
     CUT_OFF = CauseInfo(
@@ -237,7 +228,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         runs_anywhere=True,
-        disruption=Disruption.MEMBER_RESET,
         traits=Trait.CHANGES_MEMBERS,
     )
     OTHER_CLUSTER = CauseInfo(
@@ -248,7 +238,6 @@ class Cause(PublicCode):
         can_return=CanReturn.GONE,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.MEMBER_RESET,
     )
     MACHINE_GONE = CauseInfo(
         "machine-gone",
@@ -258,7 +247,6 @@ class Cause(PublicCode):
         can_return=CanReturn.GONE,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.HOST_AWAY,
     )
     NODE_DOWN = CauseInfo(
         "node-down",
@@ -269,7 +257,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         when_to_replace="Replace it only if its machine will not come back",
-        disruption=Disruption.HOST_AWAY,
         explained_by=RoutineWork.REBOOT,
         traits=Trait.DATA_OUT_OF_REACH,
     )
@@ -282,7 +269,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         repair=Repair(RepairKind.RESTORE_MANIFEST, "move etcd-pod.yaml back"),
-        disruption=Disruption.MEMBER_RESET,
         reversible_topics=(ReversibleCause.CONFIGURATION,),
     )
     MANIFEST_COPY = CauseInfo(
@@ -463,7 +449,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=600.0,
-        disruption=Disruption.DEFRAGMENTATION,
         traits=Trait.ROUTINE,
     )
     HUNG = CauseInfo(
@@ -487,7 +472,6 @@ class Cause(PublicCode):
         can_return=CanReturn.FATAL_DATA,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.MEMBER_RESET,
     )
     DATA_MOVED = CauseInfo(
         "data-moved",
@@ -498,7 +482,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         when_to_replace="Otherwise, replace the member",
-        disruption=Disruption.MEMBER_RESET,
     )
     RESTORE_BY_HAND = CauseInfo(
         "restore-by-hand",
@@ -559,7 +542,6 @@ class Cause(PublicCode):
         can_return=CanReturn.FATAL_DATA,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.MEMBER_RESET,
     )
     MISCONFIGURED = CauseInfo(
         "misconfigured",
@@ -569,7 +551,6 @@ class Cause(PublicCode):
         can_return=CanReturn.WITH_ITS_DATA,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.MEMBER_RESET,
         reversible_topics=(ReversibleCause.CONFIGURATION,),
     )
     ADDRESS_MISSING = CauseInfo(
@@ -861,7 +842,6 @@ class Cause(PublicCode):
         on_restore=OnRestore.NO_OBSTACLE,
         shared_summary="Clients of all members are delayed, cause unknown",
         shared_suspects="load from clients, their storage, their hypervisor or the network",
-        disruption=Disruption.MEMBER_AWAY,
         traits=Trait.SLOW | Trait.SLOWS_ALL_MEMBERS | Trait.MAY_FOLLOW_WRITE_LOAD,
     )
     HOST_OVERLOADED = CauseInfo(
@@ -894,7 +874,6 @@ class Cause(PublicCode):
         can_return=CanReturn.WITH_ITS_DATA,
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
-        disruption=Disruption.MEMBER_AWAY,
         traits=Trait.UNEXAMINED | Trait.INCONCLUSIVE | Trait.NEEDS_EVIDENCE,
     )
     WRONG_PEER_URL = CauseInfo(
@@ -917,7 +896,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=180.0,
-        disruption=Disruption.STOP,
         explained_by=RoutineWork.ROLLOUT | RoutineWork.REBOOT,
         traits=Trait.RESTARTING,
     )
@@ -930,7 +908,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=300.0,
-        disruption=Disruption.RESTART,
         traits=Trait.ROUTINE,
     )
     NODE_UPDATE = CauseInfo(
@@ -942,7 +919,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=REBOOT_OVERDUE_SECONDS,
-        disruption=Disruption.RESTART,
         traits=Trait.ROUTINE | Trait.EXPLAINS_ABSENT_NODE,
     )
     EXCHANGE = CauseInfo(
@@ -954,7 +930,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=3600.0,
-        disruption=Disruption.MEMBERSHIP,
         traits=Trait.ROUTINE,
     )
     EXCHANGE_UNFINISHED = CauseInfo(
@@ -1048,7 +1023,6 @@ class Cause(PublicCode):
         on_restart=OnRestart.NO_WORSE,
         on_restore=OnRestore.NO_OBSTACLE,
         wait_seconds=120.0,  # by then, a source has answered or failed
-        disruption=Disruption.MEMBER_AWAY,
         traits=Trait.CLUSTER_WIDE,
     )
     STRAY_PROCESS = CauseInfo(
