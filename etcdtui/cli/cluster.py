@@ -18,7 +18,7 @@ from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig, Config
-    from etcdtui.model.cluster.lock import Lock, RunProgress
+    from etcdtui.model.cluster.lock import Lock
     from etcdtui.monitoring import Cluster
     from etcdtui.monitoring.state_directory.saved_inventory import Inventory
     from etcdtui.stores.search import SearchDirectories
@@ -273,24 +273,21 @@ def make_cluster(config: ClusterConfig) -> Cluster:
     from etcdtui.procedures.replace.exchange_reader import AbandonedExchangeReader
 
     state = get_state_directory()
-    derived_progress: dict[object, RunProgress] = {}
 
     def explain_lock(lock: Lock) -> Lock:
         from etcdtui.procedures.engine.locking import leftover_locks
         from etcdtui.procedures.journal.ownership import ClusterJournal
         from etcdtui.procedures.journal.reader import JournalError
-        from etcdtui.procedures.takeover.recorded_changes import add_recorded_changes
 
         journal = ClusterJournal(state / "journal", config, lambda: None)
         with suppress(JournalError):
             run = journal.read_run(lock.run)
             if journal.has_former_name(run):  # its lock is on a host of this cluster
                 journal.claim(run)
-        return leftover_locks.explain_lock(journal, add_recorded_changes(cluster, lock, derived_progress))
+        return leftover_locks.explain_lock(journal, lock)
 
     exchanges = AbandonedExchangeReader(state / "journal", config)
-    cluster = Cluster(config, state, explain_lock=explain_lock, read_abandoned_exchanges=exchanges.read)
-    return cluster
+    return Cluster(config, state, explain_lock=explain_lock, read_abandoned_exchanges=exchanges.read)
 
 
 def print_probe_error(error: EtcdTuiError) -> None:

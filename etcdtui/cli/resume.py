@@ -133,6 +133,8 @@ def resume_procedure(
             cluster.wait(is_view_complete, SOURCES_TIMEOUT)  # to know which cluster this is
             if close:
                 return _close_run(operations, interruption, cluster.view(), as_json)
+            if takeover_phrase and interruption.other_step and not as_json:
+                print_wrapped("The run is now yours.")  # also if it is refused below
             procedure = uncover_gates(operations.resume(interruption))
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), as_json)
@@ -150,7 +152,7 @@ def _require_closable(run: Interruption) -> None:
     if not run.should_close:
         raise NotAllowed(
             "The cluster may still need the remaining steps of that run.",
-            "Resume it, or abandon it in the dashboard with :resume.",
+            run.other_step or "Resume it, or abandon it in the dashboard with :resume.",
             code=Refusal.UNFINISHED_RUN,
         )
 
@@ -162,6 +164,8 @@ def _close_run(operations: Operations, run: Interruption, view: ClusterView, as_
     operations.abandon(run, CLOSE_REASON)
     event = {"event": "closed", "id": run.id, **names_to_json(view)}
     print(json.dumps(event) if as_json else f"Closed the run {run.id}.")
+    if tasks := run.abandoned_work.remaining_steps:
+        print_wrapped(tasks, sys.stderr if as_json else sys.stdout)
     return EXIT_OK
 
 
@@ -204,6 +208,7 @@ def _print_interruptions(interruptions: Sequence[Interruption], view: ClusterVie
     width = max(len(interruption.id) for interruption in interruptions)
     print(f"{'ID':<{width}}  STATE")
     for interruption in interruptions:
-        state = sanitize(f"{interruption.message} {interruption.current_state}", 4000).rstrip()
+        texts = (interruption.message, interruption.current_state, interruption.other_step)
+        state = sanitize(" ".join(filter(None, texts)), 4000)
         print(wrap_for_terminal(f"{interruption.id:<{width}}  {state}", column=width + 2))
     print_wrapped(Advice("To continue one of them, run:", format_cli_command("resume ID")))

@@ -25,15 +25,21 @@ from etcdtui.model.cluster.run_access import (
     describe_resuming,
     find_access_step,
     make_abandon_step,
+    make_step_instead_of_resuming,
 )
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.obstacles.shared_run import find_shared_run
+from etcdtui.procedures.abandoning import (
+    AbandonedWork,
+    choose_key_instead_of_resuming,
+    describe_abandoned_work,
+)
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.procedure import Procedure, Step, describe_remaining_work
 from etcdtui.procedures.engine.remaining_tasks import read_tasks
 from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.registry import rebuild_procedure
 from etcdtui.procedures.run_needs import list_run_needs, was_blocked
 from etcdtui.procedures.states import FINAL_REFUSALS, StepState
 from etcdtui.text import join_with_and, sanitize
@@ -70,7 +76,9 @@ class RunEnd:
     outcome: RunOutcome
     noun: str = "procedure"
     can_resume: bool = False  # as far as its record is concerned
-    resume_refusal: str = ""  # why this version cannot, and what to do
+    resume_refusal: str = ""  # why this version cannot
+    key_instead_of_resuming: WriteKey | None = None  # unless that refusal has its own hint
+    abandoned_work: AbandonedWork = field(default_factory=AbandonedWork)
     was_blocked: bool = False
     code: Refusal | None = None
     needs: RunNeeds = field(default_factory=RunNeeds)
@@ -98,12 +106,29 @@ def read_run_end(run: RunRecord) -> RunEnd:
         failed_step=step.key if step and history.get_step(step.key).state is StepState.FAILED else "",
     )
     try:
-        procedure = rebuild_for_resume(run)
+        procedure = rebuild_procedure(run)
     except NotAllowed as refusal:
         return replace(end, resume_refusal=str(refusal))
+    if end.can_resume:
+        end = _add_resume_refusal(end, run)
+    if end.outcome is RunOutcome.ABANDONED:
+        end = replace(end, abandoned_work=describe_abandoned_work(run))
     can_skip = any(step.key == end.failed_step and step.skippable for step in procedure.steps)
     end = replace(end, noun=procedure.noun, can_skip=can_skip, needs=list_run_needs(run, procedure))
     return _add_remaining_work(end, run, procedure) if end.outcome is RunOutcome.DONE else end
+
+
+def _add_resume_refusal(end: RunEnd, run: RunRecord) -> RunEnd:
+    key = choose_key_instead_of_resuming(run)
+    if key is None:
+        return end
+    if not (run.is_resumable or run.is_half_done):  # it has ended and has no lock, so nothing offers it
+        return replace(end, can_resume=False)
+    refusal = (
+        f"“{sanitize(run.title)}” cannot be resumed, because etcdtui {sanitize(run.version, 20)} planned it "
+        "with other steps or questions."
+    )
+    return replace(end, resume_refusal=refusal, key_instead_of_resuming=key)
 
 
 def _read_outcome(run: RunRecord) -> RunOutcome:
@@ -117,7 +142,7 @@ def _read_outcome(run: RunRecord) -> RunOutcome:
 
 
 def _add_remaining_work(end: RunEnd, run: RunRecord, procedure: Procedure) -> RunEnd:
-    history, keys = build_history(run.entries), [step.key for step in procedure.steps]
+    history, keys = build_history(run.entries), [step.key for step in run.steps or procedure.steps]
     skipped: list[Step] = [
         step for step in procedure.steps if history.get_step(step.key).facts.get("skipped")
     ]
@@ -152,7 +177,8 @@ def choose_step_after_run(
             can_resume = end.can_resume and end.code not in FINAL_REFUSALS
             return advisor.continue_run() if can_resume else advisor.start_again()
         case RunOutcome.ABANDONED:
-            return advisor.turn_to_cluster("It cannot be continued, and its changes were kept.")
+            work, lead_in = end.abandoned_work, "It cannot be continued, and its changes were kept."
+            return advisor.turn_to_cluster(Advice(lead_in, work.hosts_to_keep_off, work.remaining_steps))
         case RunOutcome.ABANDONED_FOR_UNDO:
             return advisor.undo()
         case RunOutcome.TAKEN_OVER:
@@ -176,6 +202,9 @@ class _Advisor:
 
     def continue_run(self) -> NextStep:
         end = self._end
+        if key := end.key_instead_of_resuming:
+            step = make_step_instead_of_resuming(self._hints, self._read_only, end.noun, key)
+            return replace(step, message=Advice(end.resume_refusal, step.message))
         if end.resume_refusal:
             return replace(self._abandon(), message=end.resume_refusal)
         if end.lacks_backup and (self._access_step or end.failed_step == _BACKUP_VERIFIED_STEP):

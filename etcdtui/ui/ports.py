@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from etcdtui.model.space.inventory import KeyInventory
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.monitoring.logs.collector import LogReader
+    from etcdtui.procedures.abandoning import AbandonedWork
     from etcdtui.procedures.backup.local_backups import LiveKeys
     from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
     from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
@@ -163,6 +164,10 @@ class InterruptedRun(Protocol):
     @property
     def other_step(self) -> str:
         """What to do first or instead, if resuming cannot work now."""
+
+    @property
+    def abandoned_work(self) -> AbandonedWork:
+        """What abandoning it would leave to the user."""
 
     @property
     def state_from_record(self) -> bool:

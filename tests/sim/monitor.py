@@ -49,7 +49,6 @@ from etcdtui.openshift.node_lists import MIN_NODES_TO_SELECT
 from etcdtui.procedures.engine.locking.leftover_locks import explain_lock
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.exchange_reader import AbandonedExchangeReader
-from etcdtui.procedures.takeover.recorded_changes import add_recorded_changes
 from etcdtui.remote.host_api_client import HostApiClient
 from tests.sim import observations
 from tests.sim.api import ApiClient, ApiReader, HostApiReader
@@ -245,7 +244,7 @@ class Monitor:
             facts = observations.read_host_facts(self._cluster, host, has_host_access=has_host_access)
             if facts.lock and facts.lock.main.is_interrupted:  # the journal is too slow for every poll
                 journal = Journal(self.backup_locations.directory.parent / "journal")
-                facts = replace(facts, lock=explain_lock(journal, add_recorded_changes(self, facts.lock, {})))
+                facts = replace(facts, lock=explain_lock(journal, facts.lock))
             self._state.update_host(host.name, partial(replace, facts=Reading(facts, self.now())))
             if self._transports[host.name].access_method is AccessMethod.SSH:
                 self._state.update_host(host.name, partial(replace, offers_api=offers_api(self._cluster)))

@@ -32,7 +32,7 @@ def make_successor_id(run_id: str, token: str) -> str:
 class RunState(StrEnum):
     """What a run was doing when it last wrote to its lock. The values are stored on the hosts."""
 
-    UNKNOWN = "unknown"  # 0.6.0 and earlier publish none
+    UNKNOWN = "unknown"  # the lock has no state, or one that cannot be read
     PREPARING = "preparing"
     CHANGING = "changing"
     WAITING = "waiting"  # for the cluster
@@ -45,7 +45,7 @@ class RunState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RunProgress:
-    """What a run tells other users. It is empty for the runs of 0.5.0 and earlier."""
+    """What a run tells other users. It is empty if the host has none, as with a full disk."""
 
     step: str = ""  # its title
     keep_off: tuple[str, ...] = ()  # nodes
@@ -56,9 +56,6 @@ class RunProgress:
     state_since: int = 0  # epoch seconds by its owner's clock, so it only tells one question from the next
     state_seconds: float = 0.0  # from then until the lock's last refresh
     changed_nodes: tuple[str, ...] | None = None  # None if unknown
-    # No rule reads these two, but the views that 0.7.0 stored have them.
-    earlier_pause_seconds: float = 0.0
-    awaits_members: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +88,7 @@ class Lock:
     progress: RunProgress = RunProgress()
     paused: Lock | None = None  # the run from which this repair has borrowed the lock
     needs: RunNeeds | None = None  # for ``recovery_key``
+    key_instead_of_resuming: WriteKey | None = None  # if the run is open, but this version cannot resume it
 
     @property
     def finding_key(self) -> str:
@@ -98,7 +96,7 @@ class Lock:
 
     @property
     def is_restore(self) -> bool:
-        """Whether it is a restore or an undo. In every version, a run's ID starts with its kind."""
+        """Whether it is a restore or an undo. A run's ID starts with its kind."""
         return self.run.startswith(("restore-", "quorum-restore-"))
 
     @property

@@ -1,4 +1,4 @@
-"""The step for a run that cannot go on, because a host or a store that it needs is out of reach."""
+"""The step for a run that cannot go on, because what it needs is out of reach or it cannot be resumed."""
 
 from __future__ import annotations
 
@@ -72,3 +72,20 @@ def make_abandon_step(hints: HintStyle, read_only: bool, noun: str) -> NextStep:
     if noun == "restore":
         message = Advice(message, "Abandoning it starts nothing that it has stopped.")
     return NextStep(NextStepKind.ABANDON, message, command=hints.format_command(WriteKey.ABANDON))
+
+
+def make_step_instead_of_resuming(hints: HintStyle, read_only: bool, noun: str, key: WriteKey) -> NextStep:
+    """Return the step for an open run that this version cannot resume."""
+    undo = hints.format_write_key(WriteKey.UNDO_RESTORE, read_only)
+    dialog = hints.format_write_key(WriteKey.ABANDON, read_only)
+    if key is WriteKey.UNDO_RESTORE:
+        message = Advice(
+            cite_hint("Undo the restore", undo),
+            cite_hint("If that is refused, or you want to keep the restored data, abandon it", dialog),
+        )
+        return NextStep(NextStepKind.UNDO, message, command=hints.format_command(key))
+    if noun == "undo":
+        message = Advice(cite_hint("Abandon the undo", dialog), cite_hint("Then plan it again", undo))
+    else:
+        message = cite_hint(f"Abandon the {noun}", dialog, ", and take the cluster's next step.")
+    return NextStep(NextStepKind.ABANDON, message, command=hints.format_command(key))

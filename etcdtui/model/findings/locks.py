@@ -27,6 +27,7 @@ from etcdtui.model.cluster.run_access import (
     describe_resuming,
     find_access_step,
     make_abandon_step,
+    make_step_instead_of_resuming,
 )
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
@@ -113,10 +114,20 @@ def _choose_step(view: ClusterView, lock: Lock) -> NextStep:
         return NextStep(NextStepKind.WAIT, message, wait_seconds=LOCK_OVERDUE_SECONDS)
     if lock.recovery_key is None:
         return make_manual_step(advice, is_due=False)
+    if step := _find_step_instead_of_resuming(view, lock):
+        return step
     if access_step := _find_step_before_recovery(view, lock):
         return access_step
     kind = NextStepKind.UNDO if lock.recovery_key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME
     return NextStep(kind, advice, command=view.hints.format_command(lock.recovery_key))
+
+
+def _find_step_instead_of_resuming(view: ClusterView, lock: Lock, caution: str = "") -> NextStep | None:
+    if lock.key_instead_of_resuming is None:
+        return None
+    step = make_step_instead_of_resuming(view.hints, view.read_only, lock.noun, lock.key_instead_of_resuming)
+    reason = f"This version of etcdtui cannot resume the interrupted {lock.noun}."
+    return replace(step, message=Advice(reason, caution, step.message), problem=FindingCode.LOCK_LEFT)
 
 
 def _find_step_before_recovery(view: ClusterView, lock: Lock) -> NextStep | None:
@@ -140,6 +151,8 @@ def make_run_step(run: SharedRun) -> NextStep:
     advice, key = _advise_on_lock(lock, view.read_only, view.hints), WriteKey.RESUME
     caution = "It has changed nothing." if run.has_changed_nothing and not run.caution else run.caution
     has_quorum = assess_cluster_health(view).quorum.has_majority
+    if step := _find_step_instead_of_resuming(view, lock, caution):
+        return step
     if run.failed_restore_pod and not lock.is_abandoned:
         return _make_failed_pod_step(run, run.failed_restore_pod, resume)
     offers_both_ways = lock.is_abandoned and lock.recovery_key is WriteKey.UNDO_RESTORE and has_quorum

@@ -4,10 +4,10 @@
 time is the last refresh. All times are by the host's clock.
 
 ``lock.run`` has a line of JSON with the run's progress, and then its compressed record. ``lock.lost.ID``
-stays behind when run ID is taken over. Versions up to 0.5.0 read neither.
+stays behind when run ID is taken over.
 
 While a repair borrows the lock, the run's own is kept as ``lock.paused``, and ``lock.run`` stays the run's.
-The repair's progress is in ``lock.repair``. To every version, the repair is then the lock's owner.
+The repair's progress is in ``lock.repair``. The repair is then the lock's owner.
 """
 
 from __future__ import annotations
@@ -93,9 +93,6 @@ def format_progress(run: str, progress: RunProgress) -> bytes:
         "state_since": progress.state_since,
         "state_seconds": int(progress.state_seconds),
         "changed": progress.changed_nodes,
-        # 0.7.0 ignores the state without these two.
-        "earlier_pause": 0,
-        "awaits_members": False,
     }
     return f"{json.dumps(fields)}\n".encode()
 

@@ -13,6 +13,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.procedures.abandoning import choose_key_instead_of_resuming
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.procedure import Procedure
@@ -69,14 +70,14 @@ def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str
                 report.append(f"      undo: {change.undo}")
     if by_hand and _needs_undo(changes):
         guided_undo_advice = f"etcdtui can undo all of this step by step: {undo_hint}."
-        advice = guided_undo_advice if run.kind in RESTORE_KINDS else advise_resuming()
+        advice = guided_undo_advice if run.kind in RESTORE_KINDS else _advise_finishing_undo(run)
         report.append(f"  {advice} {MANUAL_UNDO_ADVICE}")
     elif _needs_undo(changes) and run.kind in RESTORE_KINDS:
         report.append(f"  To undo the whole restore: {undo_hint}.")
     elif run.ending is Ending.CANCELLED and run.kind == UNDO_KIND:
         report.append(f"  To plan the undo again: {undo_hint}.")
     elif is_unfinished and run.kind == UNDO_KIND:
-        report.append(f"  {advise_resuming()}")
+        report.append(f"  {_advise_finishing_undo(run)}")
     return report
 
 
@@ -138,5 +139,7 @@ def advise_undoing() -> str:
     return f"To undo it, abandon it, then {format_key(WriteKey.UNDO_RESTORE)}."
 
 
-def advise_resuming() -> str:
+def _advise_finishing_undo(run: RunRecord) -> str:
+    if run.abandon_reason or choose_key_instead_of_resuming(run):
+        return cite_hint("Once this run is abandoned, plan the undo again", format_key(WriteKey.UNDO_RESTORE))
     return cite_hint("Resume it to finish the undo", format_key(WriteKey.RESUME))

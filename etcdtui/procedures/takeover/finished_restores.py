@@ -7,14 +7,13 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.finished_runs import FinishedRun, read_finished_runs
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
-from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS
 from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
 from etcdtui.procedures.restore.earlier_runs import suggest_restoring_old_data
 from etcdtui.procedures.states import Ending
-from etcdtui.procedures.takeover.local_run import MAX_EPOCH_SECONDS, rebuild_shared_run
+from etcdtui.procedures.takeover.local_run import MAX_EPOCH_SECONDS, ImportedRun, rebuild_shared_run
 from etcdtui.text import format_duration, sanitize
 
 
@@ -26,7 +25,7 @@ def import_finished_restores(cluster: Cluster, journal: Journal) -> None:
         if run.kind not in RESTORE_AND_UNDO_KINDS or run.id in known_ids or not has_valid_times:
             continue
         try:
-            procedure, entries = _rebuild_run(cluster, run)
+            imported, entries = _rebuild_run(cluster, run)
         except (EtcdTuiError, *DAMAGED_RECORD_ERRORS) as error:
             later_runs = (own for own in journal.list_runs(cluster.name) if own.started_at > run.started_at)
             if not any(own.kind in RESTORE_AND_UNDO_KINDS and has_changes_to_undo(own) for own in later_runs):
@@ -38,14 +37,14 @@ def import_finished_restores(cluster: Cluster, journal: Journal) -> None:
                     code=Refusal.UNREADABLE_RECORD,
                 ) from error
         else:
-            journal.import_run(procedure, entries, run.started_at, run.who)
+            journal.import_run(imported, entries, run.started_at, run.who)
 
 
-def _rebuild_run(cluster: Cluster, run: FinishedRun) -> tuple[Procedure, list[JournalEntry]]:
+def _rebuild_run(cluster: Cluster, run: FinishedRun) -> tuple[ImportedRun, list[JournalEntry]]:
     record = unpack_record(run.record)
     if record is None or (record.run, record.kind) != (run.id, run.kind):
         raise ValueError("it is damaged")
-    procedure, entries = rebuild_shared_run(record, run.id, cluster)
+    imported, entries = rebuild_shared_run(record, run.id, cluster)
     ending = {"ending": Ending.DONE.value, "sentence": "This record was copied from the hosts."}
     entries.append(JournalEntry("", run.finished_at, "finished", "", ending))
-    return procedure, entries
+    return imported, entries

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.view import ClusterView
@@ -16,13 +16,29 @@ from etcdtui.procedures.engine.jobs.job_follower import is_job_of_run, make_job
 from etcdtui.procedures.engine.jobs.unfinished_jobs import QUERY_TIMEOUT
 from etcdtui.procedures.engine.locking.shared_record import SharedRecord
 from etcdtui.procedures.engine.procedure import ApiWrites, HostCommand, HostJob, LocalWork, Procedure, Step
-from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, PlannedStep, RunHeader
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.takeover.local_decision import DecisionAdapter, require_plain_file_names
 from etcdtui.remote import background_jobs
 from etcdtui.remote.background_jobs import MAX_JOB_ID_CHARS
 
 MAX_EPOCH_SECONDS = 1e11
+
+
+@dataclass(frozen=True, slots=True)
+class ImportedRun:
+    """Another machine's run. ``procedure`` has today's steps, and its header those that began it."""
+
+    procedure: Procedure
+    version: str
+    steps: tuple[PlannedStep, ...]
+
+    @property
+    def id(self) -> str:
+        return self.procedure.id
+
+    def make_header(self) -> RunHeader:
+        return replace(self.procedure.make_header(), version=self.version, steps=self.steps)
 
 
 def match_hosts(record: SharedRecord, view: ClusterView) -> dict[str, str]:
@@ -37,7 +53,7 @@ def match_hosts(record: SharedRecord, view: ClusterView) -> dict[str, str]:
 
 def rebuild_shared_run(
     record: SharedRecord, run_id: str, cluster: Cluster
-) -> tuple[Procedure, list[JournalEntry]]:
+) -> tuple[ImportedRun, list[JournalEntry]]:
     """Raises EtcdTuiError, and ``registry.DAMAGED_RECORD_ERRORS``."""
     if not get_kind(record.kind).attended or record.schema != SCHEMA_VERSION:
         raise ValueError("its format is unknown")
@@ -45,12 +61,11 @@ def rebuild_shared_run(
     # This plan has the other machine's commands, so only the keys and kinds of its steps are used.
     original = registry.build_from_parameters(record.kind, record.run, cluster.name, record.parameters)
     history = build_history(record.entries)
-    if [step.key for step in original.steps] != list(record.step_keys):
-        raise ValueError("it has other steps")
     names = match_hosts(record, cluster.view())
     decision = DecisionAdapter(cluster, names).adapt(original.decision)
     procedure = registry.load_builder(record.kind)(run_id, cluster.view().name, decision)
     steps = _match_steps(original, procedure, names)
+    former_keys = set(record.step_keys) - {step.key for step in original.steps}
     entries = []
     for entry in (*record.entries, *_assume_start(record, steps, cluster)):
         step = steps.get(entry.step)
@@ -58,15 +73,30 @@ def rebuild_shared_run(
             entries.append(entry)
         elif step and (not step.local_until or history.get_step(step.local_until).is_settled):
             entries.append(_adapt_entry(entry, step, record.run))
-    return procedure, entries
+        elif step is None and entry.step in former_keys:
+            entries.append(replace(entry, step=_rename_key(entry.step, names)))
+    planned = procedure.make_header().steps
+    if tuple(step.key for step in original.steps) != tuple(record.step_keys):
+        planned = tuple(_describe_step(key, steps.get(key), names) for key in record.step_keys)
+    return ImportedRun(procedure, record.version, planned), entries
+
+
+def _describe_step(key: str, step: Step | None, names: Mapping[str, str]) -> PlannedStep:
+    """The record has only the key. Without its command, the step can never pass for one of today."""
+    if step is None:
+        return PlannedStep(_rename_key(key, names), _rename_key(key, names))
+    return PlannedStep(step.key, step.title, step.host)
+
+
+def _rename_key(key: str, names: Mapping[str, str]) -> str:
+    return " ".join(names.get(word, word) for word in key.split(" "))
 
 
 def _match_steps(original: Procedure, local: Procedure, names: Mapping[str, str]) -> dict[str, Step]:
     """Return the local steps by their original keys, which may contain the name of a host."""
     unmatched, steps = {step.key: step for step in local.steps}, {}
     for key in (step.key for step in original.steps):
-        renamed = " ".join(names.get(word, word) for word in key.split(" "))
-        if step := unmatched.pop(renamed, None) or unmatched.pop(key, None):
+        if step := unmatched.pop(_rename_key(key, names), None) or unmatched.pop(key, None):
             steps[key] = step
     if unmatched:
         raise ValueError(f"it lacks the step “{next(iter(unmatched))}”")

@@ -1,6 +1,6 @@
 """Move a run's locks to this machine, and notice when another machine has done that to one of ours.
 
-The run continues under a new ID, so that the first machine, in any version, meets another run's lock.
+The run continues under a new ID, so that the first machine meets another run's lock.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import get_current_process
@@ -24,15 +25,17 @@ from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.locking.borrowing import must_be_returned
 from etcdtui.procedures.engine.locking.locks import describe_takeover, publish_state
 from etcdtui.procedures.engine.locking.shared_record import RunPublisher, SharedRecord, unpack_record
-from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import get_kind
-from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, rebuild_for_resume
+from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, rebuild_procedure
 from etcdtui.procedures.same_cluster import get_confirmed_cluster_id, require_same_cluster
 from etcdtui.remote import lock
 from etcdtui.remote.lock import LockClaim, LockReply, LockResult
 from etcdtui.text import sanitize
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.takeover.local_run import ImportedRun
 
 REQUEST_TIMEOUT = 10.0
 UNDO_REASON = "It is being undone."
@@ -56,7 +59,8 @@ def abandon_for_undo(cluster: Cluster, journal: Journal, run: RunRecord) -> None
     journal.abandon(run.id, UNDO_REASON, cluster.now(), for_undo=True)
     history = build_history(run.entries)
     with suppress(NotAllowed):  # then nobody can finish it either
-        publisher = RunPublisher(rebuild_for_resume(run), history, cluster.now)
+        publisher = RunPublisher(rebuild_procedure(run), history, cluster.now)
+        publisher.keep_plan(run.version, run.steps)
         publisher.end_state = RunState.ABANDONED
         ask_hosts = partial(call_for_each, "updating the lock", runtime=cluster.runtime)
         publish_state(cluster, run.id, publisher, history.locked_hosts, ask_hosts)
@@ -78,13 +82,14 @@ def take_over_run(cluster: Cluster, journal: Journal, other: Lock) -> str:
     record = _choose_record(other.run, list(replies.values()))
     run_id = make_successor_id(other.run, cluster.runtime.make_token(2))
     try:
-        procedure, entries = rebuild_shared_run(record, run_id, cluster)
+        imported, entries = rebuild_shared_run(record, run_id, cluster)
     except DAMAGED_RECORD_ERRORS as exc:
         raise NotAllowed(
             f"The run's record cannot be used: {sanitize(str(exc))}.",
             f"Try etcdtui {sanitize(record.version, 20)}, which wrote it. {_BREAK_HINT}",
             code=Refusal.UNREADABLE_RECORD,
         ) from exc
+    procedure = imported.procedure
     require_same_cluster(cluster.view(), record.kind, procedure.openshift_id)
     locks = {
         host: reply.lock for host, reply in replies.items() if reply.result is LockResult.MINE and reply.lock
@@ -101,11 +106,11 @@ def take_over_run(cluster: Cluster, journal: Journal, other: Lock) -> str:
         JournalEntry("", now, "lock", "", {"hosts": hosts}),
     ]
     # The hosts come first. If this machine dies too, they have all that the next one needs.
-    _replace_locks(cluster, procedure, entries, other, locks)
+    _replace_locks(cluster, imported, entries, other, locks)
     if other.is_abandoned:
         entries.append(JournalEntry("", now, "abandoned", "", {"reason": UNDO_REASON, "for_undo": True}))
     cluster_id = procedure.openshift_id or get_confirmed_cluster_id(cluster.view())
-    journal.import_run(replace(procedure, openshift_id=cluster_id), entries, now)
+    journal.import_run(replace(imported, procedure=replace(procedure, openshift_id=cluster_id)), entries, now)
     return run_id
 
 
@@ -142,14 +147,16 @@ def _choose_record(run_id: str, replies: Sequence[LockReply]) -> SharedRecord:
 
 def _replace_locks(
     cluster: Cluster,
-    procedure: Procedure,
+    imported: ImportedRun,
     entries: Sequence[JournalEntry],
     other: Lock,
     locks: Mapping[str, Lock],
 ) -> None:
     """The first host decides between two users who do this at once. The run locks any that are missed."""
+    procedure = imported.procedure
     claim = LockClaim(procedure.id, str(get_current_process()), procedure.title, procedure.cluster)
     publisher = RunPublisher(procedure, build_history(entries), cluster.now)
+    publisher.keep_plan(imported.version, imported.steps)
     # Its new owner is looking at it, so a third user has to wait as for any question.
     publisher.end_state = RunState.ABANDONED if other.is_abandoned else RunState.ASKING
     shared = publisher.pack(locks)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import ClassVar
 
 from textual import on
@@ -21,12 +22,15 @@ class ReasonScreen(DebouncedDialog[str | None]):
     AUTO_FOCUS = "Input"
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss(None)", "Back", key_display="esc")]
 
-    def __init__(self, question: str, subject: str) -> None:
+    def __init__(self, question: str, subject: str, notes: Sequence[str] = ()) -> None:
         super().__init__()
-        self.question, self.subject = question, subject
+        self.question, self.subject, self.notes = question, subject, notes
 
     def compose(self) -> ComposeResult:
-        lines: list[Line] = [plain_line(sanitize(self.subject)), (), muted_line("The reason is recorded.")]
+        lines: list[Line] = [plain_line(sanitize(self.subject)), ()]
+        for note in filter(None, self.notes):
+            lines += [plain_line(sanitize(note, 4000)), ()]
+        lines.append(muted_line("The reason is recorded."))
         yield Dialog(
             DialogBody(map(Paragraph, lines)),
             Input(compact=True, placeholder="in a few words"),

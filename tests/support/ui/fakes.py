@@ -31,6 +31,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.abandoning import AbandonedWork
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Gate, HostCommand, HostJob, Procedure, Step
 from etcdtui.procedures.gather.gather import SavedArchive
@@ -564,6 +565,7 @@ class FakeInterruptedRun:
     current_state: str = "The job has ended with exit code 0; both files are there."
     state_from_record: bool = False
     other_step: str = ""
+    abandoned_work: AbandonedWork = field(default_factory=AbandonedWork)
     details: tuple[str, ...] = ("07:00:01 started", "07:00:02 step take: running")
     id: str = "backup-1"
     can_undo: bool = False

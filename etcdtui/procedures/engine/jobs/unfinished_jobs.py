@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
-from etcdtui.errors import ConfigError, EtcdTuiError
+from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.deferred import precheck
@@ -14,6 +16,7 @@ from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.remote import background_jobs
 from etcdtui.remote.background_jobs import Job
 from etcdtui.remote.runner import Runner
+from etcdtui.text import sanitize
 
 QUERY_TIMEOUT = 20.0  # seconds for one request to a host
 RunnerLookup = Callable[[str], Runner]
@@ -79,6 +82,20 @@ def describe_known_running_job(get_runner: RunnerLookup, unfinished_jobs: Sequen
         if message:
             return message
     return ""
+
+
+def require_no_known_running_job(get_runner: RunnerLookup, unfinished_jobs: Sequence[UnfinishedJob]) -> None:
+    """Raise NotAllowed with a step that also works for a run that cannot be resumed."""
+    for unfinished_job in unfinished_jobs:
+        if message := describe_known_running_job(get_runner, (unfinished_job,)):
+            job = unfinished_job.job
+            raise NotAllowed(message, advise_ending_job(job.directory, job.id), code=Refusal.BUSY)
+
+
+def advise_ending_job(directory: str, job_id: str) -> str:
+    pid_file = shlex.quote(sanitize(f"{directory}/{job_id}/pid"))
+    command = f"sudo kill -- -$(sudo cut -d ' ' -f 1 {pid_file})"
+    return Advice("Wait for it to finish, or end it there:", ShellCommand(command, is_held=True))
 
 
 @precheck(Refusal.BUSY)

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.lock import Lock, RunState
+from etcdtui.procedures.abandoning import choose_key_instead_of_resuming
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.jobs.unfinished_jobs import list_unfinished_jobs
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
@@ -37,6 +38,7 @@ def explain_lock(journal: Journal, lock: Lock) -> Lock:
         recovery_key: WriteKey | None = None
         if run.is_resumable or run.is_retriable:
             recovery_key = WriteKey.RESUME
+            lock = replace(lock, key_instead_of_resuming=choose_key_instead_of_resuming(run))
         elif (
             run.kind in RESTORE_KINDS
             and _awaits_undo(run, lock)
@@ -50,7 +52,7 @@ def explain_lock(journal: Journal, lock: Lock) -> Lock:
 
 
 def _awaits_undo(run: RunRecord, lock: Lock) -> bool:
-    """A host that was away keeps the lock of any abandoned run. Up to 0.6.0, the purpose was not recorded."""
+    """A host that was away keeps the lock of any abandoned run. A lock without a state may await an undo."""
     return run.was_abandoned_for_undo or (
         bool(run.abandon_reason) and lock.progress.state is RunState.UNKNOWN
     )

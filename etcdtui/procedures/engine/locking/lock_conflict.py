@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import NoReturn
 
-from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
@@ -18,7 +17,9 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock, RunState
 from etcdtui.model.obstacles.shared_run import find_shared_run
+from etcdtui.procedures.abandoning import choose_key_instead_of_resuming
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.jobs.unfinished_jobs import advise_ending_job
 from etcdtui.procedures.engine.locking.borrowing import find_running_job, is_compatible
 from etcdtui.procedures.engine.locking.leftover_locks import explain_run_end
 from etcdtui.procedures.engine.procedure import TEMPORARY_REFUSAL_FACT, ClusterAccess, Procedure, Step
@@ -105,7 +106,11 @@ class LockConflict:
         with suppress(JournalError):
             run = self.journal.read_run(other_lock.run)
             if run.is_resumable or run.is_retriable:
-                return "It belongs to an interrupted run of your own. Resume that run, or abandon it."
+                owner = "It belongs to an interrupted run of your own."
+                if key := choose_key_instead_of_resuming(run):
+                    action = "Undo that run" if key is WriteKey.UNDO_RESTORE else "Abandon that run"
+                    return cite_hint(f"{owner} {action}", format_key(key))
+                return f"{owner} Resume that run, or abandon it."
         running = f"One of its commands is still running on {sanitize(busy_host)}. " if busy_host else ""
         shared = find_shared_run(self.cluster.view())
         if other_lock.may_be_taken_over and shared and shared.lock.run == other_lock.run:
@@ -117,11 +122,7 @@ class LockConflict:
             return cite_hint(f"{running}Take that run over", format_key(WriteKey.RESUME), f", {goal}.")
         if busy_host:
             layout = self.cluster.get_layout(busy_host)
-            pid_file = shlex.quote(sanitize(f"{layout.resolve(layout.jobs)}/{job_id}/pid"))
-            command = f"sudo kill -- -$(sudo cut -d ' ' -f 1 {pid_file})"
-            return Advice(
-                f"{running}Wait for it to finish, or end it there:", ShellCommand(command, is_held=True)
-            )
+            return Advice(running.rstrip(), advise_ending_job(layout.resolve(layout.jobs), job_id))
         if other_lock.may_be_broken:
             return "Two procedures at once can break quorum. Break the lock only if no other one is running."
         if other_lock.awaits_user or other_lock.is_interrupted:

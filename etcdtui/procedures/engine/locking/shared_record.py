@@ -18,7 +18,7 @@ from etcdtui.openshift.host.lock_state import MAX_RECORD_BYTES, format_progress
 from etcdtui.procedures.engine.cluster_changes import list_changed_hosts, list_nodes_kept_off
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure, Step
-from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, PlannedStep
 from etcdtui.procedures.journal.writer import redact_secrets
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import StepState
@@ -36,8 +36,7 @@ _SHARED_FACTS = {
     "inherited": ("nodes",),
     "watched": ("subject", "facts"),
 }
-# 0.6.0 reads no state, and would finish such a run. It refuses a record of an unknown kind.
-_ABANDONED_PREFIX = "abandoned "
+_ABANDONED_PREFIX = "abandoned "  # 0.7.0 to 0.9.0 put it before the kind of a run that awaits its undo
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +79,15 @@ class RunPublisher:
         self._entries: tuple[int, tuple[JournalEntry, ...]] = (0, ())  # how many were read, and those kept
         self._acting = ("", len(history.entries))  # the step's key, and the number of entries before it
         self._state_start: tuple[object, float] = (None, 0.0)
+        self._version = __version__
+        self._step_keys = tuple(step.key for step in procedure.steps if not step.transient)
         self.end_state: RunState | None = None
+
+    def keep_plan(self, version: str, steps: Sequence[PlannedStep]) -> None:
+        """Publish the version and the steps that began the run, which decide whether anyone can resume it."""
+        transient_keys = {step.key for step in self._procedure.steps if step.transient}
+        self._version = version
+        self._step_keys = tuple(step.key for step in steps if step.key not in transient_keys)
 
     def note_acting(self, step: Step) -> None:
         """Publish from now on that this step may be making its change."""
@@ -98,9 +105,9 @@ class RunPublisher:
         state = idle_state or (RunState.CHANGING if changed_hosts else RunState.PREPARING)
         since = self._track_state(state, entry)
         record = self._pack_record(acting) if get_kind(procedure.kind).attended else b""
-        steps = procedure.steps
+        steps = [step for step in procedure.steps if step.transient or step.key in self._step_keys]
         open_steps = (s for s in steps if s.key not in histories or not histories[s.key].is_settled)
-        step = next(open_steps, steps[-1])
+        step = next(open_steps, procedure.steps[-1])
         progress = RunProgress(
             step.title,
             keep_off=list_nodes_kept_off(procedure, self._history),
@@ -148,12 +155,12 @@ class RunPublisher:
         count, entries = self._entries = count + len(new_entries), (*entries, *_select_shared(new_entries))
         record = SharedRecord(
             procedure.id,
-            _ABANDONED_PREFIX + procedure.kind if self.end_state is RunState.ABANDONED else procedure.kind,
-            __version__,
+            procedure.kind,
+            self._version,
             SCHEMA_VERSION,
             count,
             self._parameters,
-            tuple(step.key for step in procedure.steps if not step.transient),
+            self._step_keys,
             self._hosts,
             entries,
             acting,

@@ -18,7 +18,6 @@ from etcdtui.procedures.reports.run_text import format_run_details
 from etcdtui.procedures.restore.change_report import (
     NO_CHANGES_MESSAGE,
     UNKNOWN_CHANGES_MESSAGE,
-    advise_resuming,
     advise_undoing,
     format_change_report,
     has_changes_to_undo,
@@ -428,9 +427,7 @@ def test_interrupted_undo_reports_its_changes_and_advises_resuming(tmp_path: Pat
     assert (data.host, data.clause) == ("masternode1", "/var/lib/etcd/member was moved back")
     assert manifest.clause == "perhaps /etc/kubernetes/manifests/etcd-pod.yaml was moved back"
     lines = format_change_report(run)
-    assert (
-        f"  {advise_resuming()} To revert these changes by hand, " in lines[-1] and ":undo" not in lines[-1]
-    )
+    assert "  Resume it to finish the undo (:resume). To revert these changes by hand, " in lines[-1]
     assert undo_procedure.describe_changes is not None
     assert undo_procedure.describe_changes(undo_procedure, build_history(run.entries)) == (
         f"The undo is not finished. On masternode3: moved to {new}. "
