@@ -57,8 +57,7 @@ ssl.SSLContext.wrap_socket = _wrap_or_close
 
 # Each of their tests has its own lab.
 FILES_WITH_LONG_LABS = tuple(
-    f"tests/live/{name}"
-    for name in ("releases/", "repair/test_replace.py", "restore/test_drills", "restore/test_restore")
+    f"tests/live/{name}" for name in ("repair/test_replace.py", "restore/test_drills", "restore/test_restore")
 )
 
 

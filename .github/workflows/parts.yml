@@ -19,12 +19,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [scenarios, advice, searches, lab-restore, lab-repair, lab-releases, lab-archive, lab-other, rig-api]
+        part: [scenarios, advice, searches, lab-restore, lab-repair, lab-archive, lab-other, rig-api]
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates bzip2
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # some tests run earlier releases
+          fetch-depth: 0 # one test runs the newest release
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
         with:

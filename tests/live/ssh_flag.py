@@ -1,7 +1,6 @@
-"""Lets --ssh open a lab, whose hosts each have their own port and paths. It also works with release 0.6.0.
+"""Lets --ssh open a lab, whose hosts each have their own port and paths.
 
-The address of masternodeN is doorN. Arguments: the lab's configuration, an address, and those of etcdtui. In
-place of the latter, a driver of a release can be given, with its own arguments.
+The address of masternodeN is doorN. Arguments: the lab's configuration, an address, and those of etcdtui.
 """
 
 import runpy
@@ -10,7 +9,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdtui.config import clusters
-from etcdtui.config.selection import select_host
 from etcdtui.monitoring.hosts import host_registry
 
 
@@ -36,11 +34,5 @@ def route_ssh_to_lab(config_path, set_attribute=setattr):
 if __name__ == "__main__":
     _, config_file, address, *arguments = sys.argv
     route_ssh_to_lab(Path(config_file))
-    if arguments[0].endswith(".py"):
-        clusters.load_config = lambda _: clusters.Config((select_host(address, None, None, ()),))
-        sys.argv = arguments
-        sys.path.insert(0, str(Path(arguments[0]).parent))  # drivers import each other
-        runpy.run_path(arguments[0], run_name="__main__")
-    else:
-        sys.argv = ["etcdtui", *arguments, "--ssh", address]
-        runpy.run_module("etcdtui", run_name="__main__")
+    sys.argv = ["etcdtui", *arguments, "--ssh", address]
+    runpy.run_module("etcdtui", run_name="__main__")

@@ -41,7 +41,6 @@ PARTS = (
     Part("searches", ("search/",)),
     Part("lab-restore", ("live/restore/",)),
     Part("lab-repair", ("live/repair/",)),
-    Part("lab-releases", ("live/releases/",)),
     Part("lab-archive", ("live/archive/",)),
     Part("lab-other", ("live/",)),
     Part("rig-restore", ("rig/test_whole_restore.py",)),

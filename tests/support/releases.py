@@ -1,9 +1,14 @@
-"""The names of the released programs, and their source from this repository's history."""
+"""The table of releases, their source from this repository's history, and a way to run it on a lab."""
 
+import json
+import os
 import subprocess
+import sys
+import time
 from pathlib import Path
 
 from etcdtui.errors import EtcdTuiError
+from tests.support.waiting import WAIT_TIMEOUT
 
 ROOT = Path(__file__).parents[2]
 COMMIT_BY_RELEASE = {
@@ -18,11 +23,12 @@ COMMIT_BY_RELEASE = {
     "0.8.0": "b5c31098",
     "0.9.0": "3791b739",
 }
+NEWEST_RELEASE = list(COMMIT_BY_RELEASE)[-1]
 
 
-def extract_release(release, parent, *other_paths):
+def extract_release(release, parent):
     """Return a directory that is named after the release, and holds its package."""
-    argv = ["git", "archive", COMMIT_BY_RELEASE[release], "etcdtui", *other_paths]
+    argv = ["git", "archive", COMMIT_BY_RELEASE[release], "etcdtui"]
     result = subprocess.run(argv, cwd=ROOT, capture_output=True, check=False)
     if result.returncode:
         raise EtcdTuiError(f"git cannot export release {release}.", "Use a clone with the full history.")
@@ -31,3 +37,22 @@ def extract_release(release, parent, *other_paths):
     # Debian 12's tarfile has no extraction filters, and later versions warn without one.
     subprocess.run(["tar", "-x"], input=result.stdout, cwd=directory, check=True)
     return directory
+
+
+def run_driver(source, config, state, *args, kill_after=""):
+    """Run `release_driver.py` with the package in ``source``, and return its last event.
+
+    It is killed once the step ``kill_after`` is done.
+    """
+    argv = [sys.executable, "-P", Path(__file__).with_name("release_driver.py"), config, state, *args]
+    env = {**os.environ, "PYTHONPATH": str(source)}
+    event, deadline = {}, time.monotonic() + 3 * WAIT_TIMEOUT
+    with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True, cwd=source, env=env) as process:
+        try:
+            for event in map(json.loads, process.stdout):
+                assert time.monotonic() < deadline, event
+                if (event.get("step"), event.get("state")) == (kill_after, "done"):
+                    break
+        finally:
+            process.kill()
+    return event

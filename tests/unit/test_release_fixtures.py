@@ -34,8 +34,7 @@ def test_table_has_every_release_below_the_first_section_of_the_changelog():
 
 
 @with_releases_since(0, 1)
-def test_release_has_a_driver_and_records_of_the_main_procedures(release):
-    assert (ROOT / f"tests/live/releases/released_{release.replace('.', '_')}.py").is_file()
+def test_release_has_records_of_the_main_procedures(release):
     kinds = {read_record(path).kind for path in RELEASED.glob(f"runs-{release}/*.jsonl")}
     assert "restore" in kinds
     kinds |= {header["procedure"] for header in read_released_headers(release)}

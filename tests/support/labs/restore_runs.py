@@ -26,12 +26,10 @@ RUN_NUMBERS = count(1)
 
 
 class PhraseTypingRun:
-    """A run that types every required phrase and records it. It skips ``skipped_step`` if that fails."""
+    """A run that types every required phrase and records it."""
 
-    def __init__(
-        self, monitor: LabMonitor, procedure: Procedure, journal: Journal, skipped_step: str = ""
-    ) -> None:
-        self.procedure, self._skipped_step = procedure, skipped_step
+    def __init__(self, monitor: LabMonitor, procedure: Procedure, journal: Journal) -> None:
+        self.procedure = procedure
         self.engine = Engine(
             procedure,
             monitor.cluster,
@@ -55,8 +53,6 @@ class PhraseTypingRun:
             text = (event.gate or step.gate).phrase
             self.typed_phrases.append(text)
             self.engine.answer(UserAnswer(UserChoice.PROCEED, text, step.key))
-        elif event.state is StepState.FAILED and step.key == self._skipped_step:
-            self.engine.answer(UserAnswer(UserChoice.SKIP, "only a test", step.key))
         elif event.state is StepState.FAILED or not isinstance(step.action, ManualTask):
             self.failures.append(f"{event.step}: {event.message}")
             self.engine.answer(UserAnswer(UserChoice.STOP, "", step.key))

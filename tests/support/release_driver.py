@@ -1,4 +1,8 @@
-"""As ``released_0_1_0b.py``, for release 0.3.0."""
+"""Runs a procedure on a lab, and prints each change of a step as a line of JSON.
+
+Arguments: the lab's configuration, the state directory, the kind, and the member's name or the run to undo.
+``run_driver`` starts it with the source of this version, or of the newest release.
+"""
 
 import json
 import sys
@@ -6,15 +10,15 @@ import time
 from pathlib import Path
 from queue import SimpleQueue
 
-from etcdtui.procedures.restore.undo_plan import UndoRequest
-
 from etcdtui.config import clusters
 from etcdtui.errors import NotAllowed
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
-from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import UserChoice
 
@@ -35,7 +39,7 @@ def main(configuration, state, kind, name=""):
     handle = operations.run(plan, events.put)
     while not isinstance(event := events.get(), Finished):
         if isinstance(event, StepChanged):
-            print_event(step=event.step, state=event.state.value, sentence=event.message)
+            print_event(step=event.step, state=event.state.value, message=event.message)
             if event.choices:
                 handle.answer(choose_answer(event))
     print_event(ending=event.ending.value)
@@ -47,11 +51,13 @@ def make_request(cluster, operations, kind, name):
         return BackupRequest()
     if kind == "restore":
         return RestoreRequest(operations.survey_for_restore())
+    if kind == "quorum-restore":
+        return QuorumRequest(operations.survey_for_restore())
     if kind == "undo":
         return UndoRequest(name, abandon=True)
     member_list = cluster.view().members.value
     members = member_list.members if member_list else ()
-    return RepairRequest(next((member.id for member in members if member.name == name), 0))
+    return ReplaceRequest(next((member.id for member in members if member.name == name), 0))
 
 
 def choose_answer(question):
