@@ -15,7 +15,7 @@ from typing import Any
 
 from etcdtui.etcd.snapshot.verify import DIGEST_BYTES
 from etcdtui.openshift.objects.field_table import find_message, get_fields
-from tests.bench import synthetic_snapshot
+from tests.support.backups import synthetic_snapshot
 from tests.support.backups.object_encoding import encode_value
 
 APPLICATIONS_PER_NAMESPACE = 16

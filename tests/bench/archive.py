@@ -8,11 +8,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from etcdtui.lab.demo import Lab
-from tests.bench.launch import make_environment
+from tests.bench.launch import HEALTHY_VERDICT
 from tests.bench.report import Result, format_milliseconds, median
-from tests.bench.startup import HEALTHY_VERDICT
-from tests.bench.terminal import TerminalProgram
 from tests.support.releases import ROOT
+from tests.support.terminal import TerminalProgram, make_environment
 
 MAX_MEGABYTES, MAX_RATIO = 70, 1.2
 

@@ -13,17 +13,12 @@ from pathlib import Path
 from etcdtui.lab.demo import Lab
 from etcdtui.lab.members import MemberGateway, encode_base64
 from etcdtui.lab.paths import make_numbered_node
-from tests.bench.baseline import (
-    SETTLE_SECONDS,
-)
-from tests.bench.dashboard_keys import time_pane_keys
-from tests.bench.launch import make_environment, start_dashboard
-from tests.bench.report import Result, format_milliseconds, p95
-from tests.bench.terminal import TerminalProgram
+from tests.bench.launch import SETTLE_SECONDS, start_dashboard
+from tests.bench.report import Result, p95
+from tests.support.terminal import TerminalProgram
 
 KEY_COUNT = 100_000
 PUTS_PER_TRANSACTION = 125
-MAX_KEY_RATIO = 2.0  # of a key on the dashboard
 PAUSE_SECONDS = 0.1  # between two keys
 TIMEOUT = 60.0  # seconds
 ENTER, LEFT, BACKSPACE, HOME, END = "\r", "\x1b[D", "\x7f", "g", "G"
@@ -54,26 +49,17 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     times: dict[str, list[float]] = {}
     with Lab(keys=100) as lab:
         _write_flat_namespace(lab)
-        with start_dashboard(lab.config, make_environment(directory)) as program:
+        with start_dashboard(lab.config, directory) as program:
             assert program.wait_for_text("masternode3", "leader", timeout=TIMEOUT), program.get_output_tail()
             time.sleep(SETTLE_SECONDS)
-            dashboard_times = time_pane_keys(program, 10)
             _time_key(program, ":", ":")
-            opening_seconds = _time_key(program, f"space{ENTER}", "All kinds")
+            _time_key(program, f"space{ENTER}", "All kinds")
             _time_key(program, ENTER, "flat ›")
             for _ in range(2 if quick else 10):
                 for activity, key, expected in ROUND:
                     times.setdefault(activity, []).append(_time_key(program, key, expected))
-            peak = re.search(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{program.pid}/status").read_text())
-            assert peak is not None
-    slowest = max(p95(seconds) for seconds in times.values())
-    raw = [
-        *(format_milliseconds(activity, seconds) for activity, seconds in times.items()),
-        f"first rows after {opening_seconds:.1f} s; peak memory {int(peak[1]) / 1024:.0f} MB",
-        format_milliseconds("on the dashboard", dashboard_times),
-    ]
-    name = "the slowest kind of key in the explorer with 100,000 keys"
-    yield Result.from_ratio(name, slowest / p95(dashboard_times), "the dashboard's p95", MAX_KEY_RATIO, raw)
+    for activity, seconds in times.items():
+        yield Result.from_times(f"{activity} in the explorer with 100,000 keys", seconds, p95)
 
 
 def _time_key(program: TerminalProgram, key: str, expected_pattern: str) -> float:

@@ -1,4 +1,4 @@
-"""Time from a fault until the view and a diagnosis report it, and time to quit then."""
+"""Time from a fault until the view and a diagnosis report it."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from pathlib import Path
 
 from etcdtui.lab.demo import Lab
 from etcdtui.model.cluster.health import HealthLevel
-from tests.bench.launch import make_environment, time_python_startup
 from tests.bench.report import Result, describe_load, format_milliseconds, median
 from tests.live.lab_monitor import ObservedState, monitor_lab
 
@@ -20,7 +19,6 @@ FAULTS: dict[tuple[str, str], Callable[[ObservedState], bool]] = {
 
 
 def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
-    baseline = median([time_python_startup(make_environment(directory)) for _ in range(5)])
     detection_times: dict[str, list[float]] = {fault: [] for fault, _ in FAULTS}
     probe_times: list[float] = []
     with monitor_lab(lab, directory / "noticed") as watch:
@@ -36,15 +34,9 @@ def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
                 )
                 lab.run_action(heal, FAULTY_NODE)
                 watch.wait_until_healthy()
-        for node in ("masternode1", "masternode2", FAULTY_NODE):
-            lab.run_action("freeze-ssh", node)
-        close_seconds = _time_call(watch.cluster.close)
-        for node in ("masternode1", "masternode2", FAULTY_NODE):
-            lab.run_action("thaw-ssh", node)
     for fault, times in detection_times.items():
-        yield _make_result(f"a member is reported unhealthy after “{fault}”", times, 3, baseline)
-    yield _make_result("diagnosis of an unhealthy member", probe_times, 5, baseline)
-    yield _make_result("quitting while every SSH server hangs", [close_seconds], 1, baseline)
+        yield _make_result(f"a member is reported unhealthy after “{fault}”", times, 3)
+    yield _make_result("diagnosis of an unhealthy member", probe_times, 5)
 
 
 def _time_call(work: Callable[[], object]) -> float:
@@ -53,12 +45,11 @@ def _time_call(work: Callable[[], object]) -> float:
     return time.monotonic() - started
 
 
-def _make_result(name: str, times: list[float], max_seconds: float, baseline: float) -> Result:
+def _make_result(name: str, times: list[float], max_seconds: float) -> Result:
     seconds = median(times)
-    measured = f"{seconds:.2f} s = {seconds / baseline:.0f} × python -c pass"
     return Result(
         name,
-        measured,
+        f"{seconds:.2f} s",
         f"≤ {max_seconds:g} s",
         seconds <= max_seconds,
         [format_milliseconds("all", times), describe_load()],

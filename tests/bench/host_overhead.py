@@ -10,13 +10,8 @@ from pathlib import Path
 
 from etcdtui.lab.demo import Lab
 from tests.bench import process_usage
-from tests.bench.baseline import (
-    CURRENT,
-    SETTLE_SECONDS,
-    run_version,
-)
+from tests.bench.launch import HEALTHY_VERDICT, SETTLE_SECONDS, start_dashboard
 from tests.bench.report import Result
-from tests.bench.startup import HEALTHY_VERDICT
 
 POLL_INTERVAL = 15.0  # seconds
 MAX_CPU_RATIO = 0.25  # of the host's idle etcd
@@ -28,7 +23,7 @@ def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
     etcd_pids = {node: host["pid"] for node, host in json.loads(lab.run_action("status"))["nodes"].items()}
     span = POLL_INTERVAL * (2 if quick else 8)
     before = measure_shares(lab, etcd_pids, span / 2)
-    with run_version(CURRENT, directory, lab.config) as program:
+    with start_dashboard(lab.config, directory) as program:
         if program.wait_for_text(*HEALTHY_VERDICT, timeout=20) is None:
             yield Result(name, f"no verdict: {program.get_output_tail()}", goal, None)
             return

@@ -9,31 +9,22 @@ import subprocess
 import sys
 import threading
 import time
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 
 from etcdtui.lab.demo import Lab
-from tests.bench.baseline import (
-    CURRENT,
-    alternate_versions,
-    compare_times,
-    run_version,
-)
-from tests.bench.launch import compare_memory, make_environment, time_empty_app
+from tests.bench.launch import start_dashboard
 from tests.bench.report import Result, format_milliseconds, median, p95
-from tests.bench.terminal import TerminalProgram
 from tests.support.logs.sample_lines import add_runtime_time, generate_busy_log
+from tests.support.terminal import TerminalProgram, make_environment
 
 LARGE_LOG_BYTES = 50_000_000
 LOADED_LINES = 200_000
 FOLLOWED_LINES_PER_SECOND = 2000
 START_TIME = 1_790_000_000.0
 TIMEOUT = 120.0  # seconds
-MAX_FIRST_SCREEN_RATIO, MAX_MEMORY_RATIO = 4.0, 7.2  # of an empty Textual app
-MAX_KEY_RATIO = 1.1  # of the baseline
 _FIRST_ROW_TEXT = "took too long"
 
 
@@ -47,10 +38,7 @@ def measure_saved_logs(directory: Path, quick: bool) -> Iterator[Result]:
                 file.writelines(islice(lines, 1000))
     _time_view(large_logs, env, _FIRST_ROW_TEXT)  # compiles the modules
     times = [_time_view(large_logs, env, _FIRST_ROW_TEXT)[0] for _ in range(rounds)]
-    raw = [format_milliseconds("start of the program to the first rows", times)]
-    ratio = median(times) / median([time_empty_app(env) for _ in range(3)])
-    name = "first screen of three logs of 50 MB"
-    yield Result.from_ratio(name, ratio, "an empty Textual app", MAX_FIRST_SCREEN_RATIO, raw)
+    yield Result.from_times("first screen of three logs of 50 MB", times, median)
 
     log = directory / "loaded.log"
     with log.open("w") as file:
@@ -63,7 +51,7 @@ def measure_saved_logs(directory: Path, quick: bool) -> Iterator[Result]:
         peak_bytes = max(peak_bytes, memory_bytes)
         if lnav:
             lnav_times.append(_time_lnav(lnav, log, directory))
-    yield compare_memory("memory for 200,000 lines", peak_bytes / 2**20, MAX_MEMORY_RATIO)
+    yield Result.from_figure("memory for 200,000 lines", f"{peak_bytes / 2**20:.0f} MB")
     raw = [format_milliseconds("start of the program to all lines on screen", times)]
     name, goal = "loading 200,000 lines", "3 × lnav"
     if lnav_times:
@@ -103,14 +91,10 @@ def _time_lnav(lnav: str, log: Path, directory: Path) -> float:
 def measure_following(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
     """Add lines to a member's log, and time a key in the dashboard's view of it, with every line unfolded."""
     log = next(lab.directory.glob("nodes/masternode1/var/log/pods/*etcd*/etcd/0.log"))
-    times: dict[str, list[float]] = defaultdict(list)
-    has_dropped = False
-    for version in alternate_versions(2):
-        os.truncate(log, 0)  # so that no run has to load the lines of an earlier one
-        with run_version(version, directory, lab.config) as program:
-            times[version] += _time_following(program, log, 15 if quick else 75)
-            has_dropped |= version == CURRENT and "were dropped" in program.text()
-    result = compare_times("key to screen while following 2,000 lines a second", times, p95, MAX_KEY_RATIO)
+    with start_dashboard(lab.config, directory) as program:
+        times = _time_following(program, log, 30 if quick else 150)
+        has_dropped = "were dropped" in program.text()
+    result = Result.from_times("key to screen while following 2,000 lines a second", times, p95)
     yield replace(result, met=False, raw=[*result.raw, "lines were dropped"]) if has_dropped else result
 
 

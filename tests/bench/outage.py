@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Iterator
 
-from tests.bench.baseline import REPOSITORY
 from tests.bench.report import Result, median
 from tests.bench.rigs import run_on_new_rig
 
@@ -18,13 +17,13 @@ def run_benchmark(parts: Collection[str], quick: bool) -> Iterator[Result]:
         return
     rounds = range(1 if quick else 3)
     if BACKUP_PART in parts:
-        pairs = [[measure_on_new_rig("backup", way) for way in (str(REPOSITORY), "script")] for _ in rounds]
+        pairs = [[measure_on_new_rig("backup", way) for way in ("etcdtui", "script")] for _ in rounds]
         own, script = zip(*pairs, strict=True)
         raw = [f"etcdtui: {own} s", f"script: {script} s"]
         ratio = median(own) / median(script)
         yield Result.from_ratio("from the start of a restore to a write", ratio, "script", 1.0, raw)
     if SURVIVOR_PART in parts:
-        seconds = [measure_on_new_rig("survivor", str(REPOSITORY)) for _ in rounds]
+        seconds = [measure_on_new_rig("survivor", "etcdtui") for _ in rounds]
         title = "time without the API in a quorum restore"
         yield Result(title, f"{median(seconds):g} s", "", None, [f"etcdtui: {seconds} s"])
 

@@ -1,6 +1,6 @@
 """Plays the drill ``power-cut`` up to OpenShift's script, with a user who answers at once.
 
-It also runs on 0.7.0. The seconds that it measures are written to the file in its argument.
+The seconds that it measures are written to the file in its argument.
 """
 
 import json

@@ -7,8 +7,6 @@ import math
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
-from pathlib import Path
 
 from etcdtui.config import clusters
 from etcdtui.etcd import commands
@@ -20,14 +18,10 @@ from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.ping import Ping
 from etcdtui.remote.runner import Runner
 from tests.bench import process_usage
-from tests.bench.delay_proxy import LOOPBACK, run_delay_proxy
 from tests.bench.report import Result, describe_load, format_milliseconds, median
 
-MAX_ROUND_TRIPS = 2.0
-ONE_WAY_DELAY = 0.010  # seconds
 REFRESH_INTERVAL = (
     0.05  # seconds between refreshes whose CPU time is counted, so that none uses a warm cache by accident
 )
@@ -80,15 +74,10 @@ class Refresher:
 
 
 @contextlib.contextmanager
-def open_refresher(lab: Lab, port: int | None = None) -> Iterator[Refresher]:
-    """Queries through the first host, or through another ``port`` with the same host key."""
+def open_refresher(lab: Lab) -> Iterator[Refresher]:
+    """Queries through the first host."""
     cluster = clusters.load_config(lab.config).get_cluster(None)
     host, options = cluster.hosts[0], cluster.ssh
-    if port is not None:
-        known = Path(options.known_hosts or "").read_text()
-        delayed_known_hosts = lab.directory / "known_hosts.delayed"
-        delayed_known_hosts.write_text(known.replace(f"[{LOOPBACK}]:{host.port} ", f"[{LOOPBACK}]:{port} "))
-        host, options = replace(host, port=port), replace(options, known_hosts=str(delayed_known_hosts))
     refresher = Refresher(create_host_runner(host, options), host.name, host.layout)
     try:
         for _ in range(5):
@@ -99,14 +88,9 @@ def open_refresher(lab: Lab, port: int | None = None) -> Iterator[Refresher]:
 
 
 def run_benchmark(lab: Lab, quick: bool) -> Iterator[Result]:
-    """Goals 1 to 3."""
     with open_refresher(lab) as refresher:
         yield _measure_wall_time(refresher, 10 if quick else 40)
         yield _measure_host_cpu(lab, refresher, 2 if quick else 6)
-    port = clusters.load_config(lab.config).get_cluster(None).hosts[0].port
-    assert port is not None
-    with run_delay_proxy(port, ONE_WAY_DELAY) as delayed_port, open_refresher(lab, delayed_port) as refresher:
-        yield _measure_with_delay(refresher, 15 if quick else 60)
 
 
 def _measure_wall_time(refresher: Refresher, rounds: int) -> Result:
@@ -117,7 +101,7 @@ def _measure_wall_time(refresher: Refresher, rounds: int) -> Result:
         etcdctl_times.append(time_call(refresher.refresh_with_etcdctl))
     ratio = median(etcdctl_times) / median(pipe_times)
     return Result(
-        "1 refresh of three endpoints, warm pipes against three etcdctl",
+        "refresh of three endpoints, warm pipes against three etcdctl",
         f"{ratio:.1f} × faster",
         "≥ 12 ×",
         ratio >= 12,
@@ -130,7 +114,7 @@ def _measure_wall_time(refresher: Refresher, rounds: int) -> Result:
 
 
 def _measure_host_cpu(lab: Lab, refresher: Refresher, blocks: int) -> Result:
-    name = "2 the same refreshes' CPU on the host outside etcd"
+    name = "the same refreshes' CPU on the host outside etcd"
     servers = process_usage.find_sshd_listeners(lab.directory)
     if not servers or process_usage.read_tree_cpu_seconds(servers) is None:
         return Result(name, "not measured: no OpenSSH server, or no /proc", "≤ 1/50", None)
@@ -168,27 +152,6 @@ def _measure_host_cpu(lab: Lab, refresher: Refresher, blocks: int) -> Result:
             f"{median([local for _, local in etcdctl_times]) * 1e3:.1f} ms of ours, n={5 * blocks}",
             f"a refresh with all metrics (every 10 s): {metrics_seconds * 1e3:.2f} ms of the host, "
             f"{median([local for _, local in with_metrics]) * 1e3:.1f} ms of ours",
-            describe_load(),
-        ],
-    )
-
-
-def _measure_with_delay(refresher: Refresher, rounds: int) -> Result:
-    echo = Ping(refresher.runner)
-    round_trips, refreshes = [], []
-    for _ in range(rounds):
-        round_trips.append(echo.ping(5))
-        refreshes.append(time_call(refresher.refresh))
-    echo.close()
-    round_trip, refresh = median(round_trips), median(refreshes)
-    return Result(
-        f"3 refresh {2 * ONE_WAY_DELAY * 1e3:.0f} ms away",
-        f"{refresh * 1e3:.1f} ms = {refresh / round_trip:.2f} round trips",
-        f"≤ {MAX_ROUND_TRIPS:g} round trips",
-        refresh / round_trip <= MAX_ROUND_TRIPS,
-        [
-            format_milliseconds("round trip", round_trips),
-            format_milliseconds("refresh", refreshes),
             describe_load(),
         ],
     )

@@ -1,16 +1,16 @@
-"""Results of a measurement: one line for each goal, followed by the raw numbers."""
+"""Results of a measurement: one line for each figure, followed by the raw numbers."""
 
 from __future__ import annotations
 
 import os
 import statistics
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """``met`` is None if it could not be measured."""
+    """``met`` is None if there is no goal, or if it could not be measured."""
 
     name: str
     measured: str
@@ -30,9 +30,21 @@ class Result:
             [*raw, describe_load()],
         )
 
+    @classmethod
+    def from_figure(cls, name: str, measured: str, *raw: str) -> Result:
+        return cls(name, measured, "", None, [*raw, describe_load()])
+
+    @classmethod
+    def from_times(
+        cls, name: str, seconds: Sequence[float], statistic: Callable[[Sequence[float]], float]
+    ) -> Result:
+        measured = f"{statistic(seconds) * 1e3:.0f} ms ({statistic.__name__})"
+        return cls.from_figure(name, measured, format_milliseconds("all", seconds))
+
     def format_lines(self) -> list[str]:
-        sign = {True: "✓", False: "✗", None: "?"}[self.met]
-        return [f"{sign} {self.name}: {self.measured}   (goal: {self.goal})", *(f"    {r}" for r in self.raw)]
+        sign = {True: "✓", False: "✗", None: "·"}[self.met]
+        goal = f"   (goal: {self.goal})" if self.goal else ""
+        return [f"{sign} {self.name}: {self.measured}{goal}", *(f"    {line}" for line in self.raw)]
 
 
 def format_milliseconds(name: str, seconds: Sequence[float]) -> str:

@@ -6,9 +6,9 @@ import os
 import subprocess
 import sys
 
-from tests.bench.baseline import REPOSITORY
+from tests.support.releases import ROOT
 
-RIG = str(REPOSITORY / "tests/rig/run")
+RIG = str(ROOT / "tests/rig/run")
 
 
 def run_on_new_rig(module: str, *args: str, **variables: str) -> str:

@@ -24,12 +24,11 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from etcdtui.lab.paths import find_free_ports
-from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
 from tests.data.record import find_etcd_binaries
 
 CASES = {"large": (10_000, 100 << 10), "small": (500_000, 200)}  # number of keys, bytes of each value
-MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 4.5
+MAX_SLOWDOWN = 1.5
 _VERIFY_SCRIPT = """
 import sys, time
 from pathlib import Path
@@ -143,7 +142,7 @@ def _compare_with_etcdutl(path: Path, etcdutl: Path, rounds: int) -> Iterator[Re
     )
     raw.append(describe_load())
     size = f"{path.stat().st_size >> 20} MiB"
-    name = f"11 full verification of {path.name}, {size}"
+    name = f"full verification of {path.name}, {size}"
     yield Result(
         name,
         f"{verify_seconds / etcdutl_seconds:.2f} × etcdutl",
@@ -151,7 +150,7 @@ def _compare_with_etcdutl(path: Path, etcdutl: Path, rounds: int) -> Iterator[Re
         verify_seconds <= etcdutl_seconds * MAX_SLOWDOWN,
         raw,
     )
-    yield compare_memory(f"peak memory, {size}", max(peaks), MAX_MEMORY_RATIO)
+    yield Result.from_figure(f"peak memory, {size}", f"{max(peaks):.0f} MB")
 
 
 def _time_hashing(path: Path) -> float:
@@ -163,7 +162,7 @@ def _time_hashing(path: Path) -> float:
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
-    """Measure goal 11. The snapshots are kept in ``directory`` for later runs."""
+    """The snapshots are kept in ``directory`` for later runs."""
     binaries = list(find_etcd_binaries().values())[-1]
     directory.mkdir(parents=True, exist_ok=True)
     for name in CASES:

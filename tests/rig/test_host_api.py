@@ -22,12 +22,12 @@ from etcdtui.remote.host_api_client import HostApiClient
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.api_errors import AnonymousForbidden
 from etcdtui.remote.local import LocalRunner
-from tests.bench.vpn.large_api import add_workers
 from tests.rig import openshift
 from tests.rig.api_server import start_api_server
 from tests.rig.layout import KUBERNETES
 from tests.rig.openshift import make_object
 from tests.support.clusters.api_facts import read_platform_facts
+from tests.support.large_cluster import add_workers
 
 pytestmark = pytest.mark.rig
 

@@ -1,6 +1,6 @@
 """Restores a running rig, and prints the seconds from the start of the run as a client of the API sees them.
 
-The arguments are "backup" or "survivor", and then "script" or the directory with the source of an etcdtui.
+The arguments are "backup" or "survivor", and then "script" or "etcdtui".
 """
 
 import json
@@ -18,6 +18,7 @@ from tests.rig import nodes
 from tests.rig.driving import CONFIG, PROCEDURE_TIMEOUT, boot_nodes, is_healthy, run_as_root, wait_until
 from tests.rig.layout import API, FILES, NODES, UP
 from tests.rig.openshift import make_ssl_context
+from tests.support.releases import ROOT
 from tests.support.waiting import poll_until
 
 BACKUP = "/home/core/assets/backup"
@@ -53,7 +54,7 @@ def start_script():
     pool.submit(run_as_root, RECOVERY, f"/usr/local/bin/cluster-restore.sh {BACKUP}")
 
 
-def start_etcdtui(source, data):
+def start_etcdtui(data):
     """Return the process once its run has started. It ends with the rig at the latest."""
     argv = [
         sys.executable,
@@ -64,7 +65,7 @@ def start_etcdtui(source, data):
         RECOVERY.name,
         data,
     ]
-    program = subprocess.Popen(argv, env=os.environ | {"PYTHONPATH": source}, stdout=subprocess.PIPE)
+    program = subprocess.Popen(argv, env=os.environ | {"PYTHONPATH": str(ROOT)}, stdout=subprocess.PIPE)
     assert program.stdout.readline(), "etcdtui has made no plan"
     return program
 
@@ -79,12 +80,12 @@ def time_backup_restore(method):
     if method == "script":
         start_script()
     else:
-        start_etcdtui(method, "backup")
+        start_etcdtui("backup")
     started_at = time.monotonic()
     return write_until(bool, name="marker")[0] - started_at
 
 
-def time_survivor_restore(source):
+def time_survivor_restore():
     """Add up both outages. After a power cut, OpenShift's script alone would wait for etcd to stop."""
     argv = [sys.executable, "-m", "etcdtui", "status", "--config", CONFIG, "--cluster", "ssh"]
     subprocess.run(argv, stdout=subprocess.DEVNULL, check=False)  # it saves the hosts' addresses
@@ -92,7 +93,7 @@ def time_survivor_restore(source):
     for node in OTHERS:
         nodes.damage_database(node)
     boot_nodes()
-    program, started_at = start_etcdtui(source, "survivor"), time.monotonic()
+    program, started_at = start_etcdtui("survivor"), time.monotonic()
     during_run = write_until(lambda _: program.poll() is not None, generateName="write-")
     assert program.returncode == 0
     afterwards = write_until(bool, generateName="write-")
@@ -104,8 +105,8 @@ def main(data, method):
     wait_until(is_healthy)
     for node in NODES:
         nodes.use_default_backoff(node)
-    measure = time_backup_restore if data == "backup" else time_survivor_restore
-    print(f"{measure(method):.1f}")
+    seconds = time_backup_restore(method) if data == "backup" else time_survivor_restore()
+    print(f"{seconds:.1f}")
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from etcdtui.etcd.snapshot.resources_archive import STATIC_PODS
-from tests.bench import synthetic_snapshot
+from tests.support.backups import synthetic_snapshot
 from tests.support.backups.snapshot_files import recompute_digest
 
 STAMP = "2026-11-23_020000"

@@ -7,8 +7,7 @@ import sys
 
 import pytest
 
-from tests.bench.launch import make_environment
-from tests.bench.terminal import TerminalProgram
+from tests.support.terminal import TerminalProgram, make_environment
 from tests.support.waiting import WAIT_TIMEOUT
 
 CRASHING_SCRIPT = """

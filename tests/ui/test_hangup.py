@@ -12,7 +12,7 @@ import sys
 
 import pytest
 
-from tests.bench.launch import FOOTER_TEXT, make_environment
+from tests.support.terminal import FOOTER_TEXT, make_environment
 from tests.support.waiting import WAIT_TIMEOUT
 
 _PROGRAM = """

@@ -9,8 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.bench.launch import make_environment
-from tests.bench.terminal import TerminalProgram
+from tests.support.terminal import TerminalProgram, make_environment
 
 # The app is not loaded until a key has been pressed, as on a very slow machine.
 _SLOW_PROGRAM = """

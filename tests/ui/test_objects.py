@@ -20,8 +20,8 @@ from etcdtui.ui.backups import search
 from etcdtui.ui.backups.object_text import MAX_LINES, ObjectVersion, describe_difference, describe_object
 from etcdtui.ui.messages import ObjectChosen
 from etcdtui.ui.rendering.styled_text import to_plain_text
-from tests.bench.synthetic_snapshot import write_values
 from tests.support.backups.object_encoding import encode_value
+from tests.support.backups.synthetic_snapshot import write_values
 from tests.support.clusters.views import make_healthy_view
 from tests.support.ui import fake_backups
 from tests.support.ui.driver import AppDriver, drive_app

@@ -39,8 +39,8 @@ from tests.bench.faults import clients
 from tests.bench.faults.cases import CASES, Case, FaultTarget
 from tests.bench.faults.hosts import ControlPlane, run_control_plane
 from tests.bench.faults.scoring import MAX_DIAGNOSIS_SECONDS, score_diagnoses
-from tests.bench.launch import make_environment
 from tests.bench.report import describe_load
+from tests.support.terminal import make_environment
 
 BURST_INTERVAL = 40.0  # seconds
 HEALTHY_SECONDS = 5.0  # how long all members must respond quickly before the next fault

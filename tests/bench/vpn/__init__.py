@@ -1,1 +1,1 @@
-"""A large cluster behind a slow link, beside version 0.6.0."""
+"""A large cluster behind a slow link."""

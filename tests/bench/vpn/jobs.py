@@ -1,9 +1,8 @@
-"""Runs a job of either version through a link, and notes the time and the bytes at each of its events."""
+"""Runs a job through a link, and notes the time and the bytes at each of its events."""
 
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 import sys
 import tempfile
@@ -13,10 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from etcdtui.lab.demo import Lab
-from tests.bench.baseline import CURRENT, REPOSITORY, SLOWNESS_FACTOR, STARTUP_DIRECTORY
-from tests.bench.launch import make_environment
+from tests.bench.launch import make_measuring_environment
 from tests.bench.vpn.link import SlowLink
-from tests.support.releases import extract_release
 
 CUT_SECONDS = 60.0
 
@@ -40,16 +37,11 @@ def run_job(
     parent: Path,
     link: SlowLink | None,
     *,
-    version: str = CURRENT,
     cut_steps: Collection[str] = (),
 ) -> JobRecord:
     """Run it as a user who has no files yet. The link is cut halfway through each of ``cut_steps``."""
     directory, record = Path(tempfile.mkdtemp(prefix=f"{job}-", dir=parent)), JobRecord()
-    source = REPOSITORY if version == CURRENT else extract_release(version, parent, STARTUP_DIRECTORY)
-    env = make_environment(parent) | {
-        "PYTHONPATH": f"{source}{os.pathsep}{source / STARTUP_DIRECTORY}",
-        "ETCDTUI_TEST_SLOWNESS_FACTOR": str(SLOWNESS_FACTOR),
-    }
+    env = make_measuring_environment(parent)
     link = link or _NoLink()
     argv = [
         sys.executable,

@@ -2,33 +2,26 @@
 
 from __future__ import annotations
 
-import base64
 import json
-import random
 import shlex
 import shutil
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-
 from etcdtui.lab import paths
 from etcdtui.lab.demo import Lab
-from etcdtui.openshift import api_objects, csrs
+from etcdtui.openshift import api_objects
 from etcdtui.openshift.api_objects import NODES_PATH, PODS_PATH
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.rig.api_server import start_api_server
 from tests.rig.layout import OPENSHIFT
 from tests.rig.openshift import GROUPS, define_kind, make_namespace
+from tests.support.large_cluster import NODE_BYTES, make_padded_copy
 
-NODE_BYTES, POD_BYTES, OPERATOR_BYTES, ETCD_BYTES = 17_000, 90_000, 3_000, 16_000  # a pod with its installers
+POD_BYTES, OPERATOR_BYTES, ETCD_BYTES = 90_000, 3_000, 16_000  # a pod with its installers
 OPERATOR_COUNT = 33
-_IMAGE = "quay.io/openshift-release-dev/ocp-v4.0-art-dev@sha256:"
 
 
 @contextmanager
@@ -70,60 +63,20 @@ def _share_config_maps(lab: Lab) -> list[str]:
 
 def _copy_objects(lab_api: ApiClient, api: ApiClient) -> None:
     for node in lab_api.get_list(NODES_PATH):
-        api.create(NODES_PATH, _make_copy(node, NODE_BYTES))
+        api.create(NODES_PATH, make_padded_copy(node, NODE_BYTES))
     for pod in lab_api.get_list(PODS_PATH, [("labelSelector", "k8s-app=etcd")]):
         containers = [{"name": item["name"], "image": "etcd"} for item in pod["status"]["containerStatuses"]]
         spec = {"nodeName": pod["spec"]["nodeName"], "containers": containers}
-        api.create(PODS_PATH, _make_copy(pod, POD_BYTES) | {"spec": spec})
+        api.create(PODS_PATH, make_padded_copy(pod, POD_BYTES) | {"spec": spec})
         api.patch(f"{PODS_PATH}/{pod['metadata']['name']}/status", {"status": pod["status"]})
     operators = lab_api.get_list(api_objects.OPERATORS_PATH)
     for number in range(len(operators), OPERATOR_COUNT):
         operators.append(operators[-1] | {"metadata": {"name": f"operator-{number}"}})
     for operator in operators:
-        api.create(api_objects.OPERATORS_PATH, _make_copy(operator, OPERATOR_BYTES))
+        api.create(api_objects.OPERATORS_PATH, make_padded_copy(operator, OPERATOR_BYTES))
     for path, size in (
         (api_objects.ETCD_PATH, ETCD_BYTES),
         (api_objects.CLUSTER_VERSION_PATH, OPERATOR_BYTES),
         (api_objects.INFRASTRUCTURE_PATH, 0),
     ):
-        api.create(path.rpartition("/")[0], _make_copy(lab_api.get(path), size))
-
-
-def _make_copy(document: dict, size: int) -> dict:
-    """Pad with text that compresses about nine times."""
-    name, labels = document["metadata"]["name"], document["metadata"].get("labels", {})
-    generator, padding = random.Random(name), ""
-    missing_bytes = size - len(json.dumps(document))
-    while len(padding) < missing_bytes:
-        padding += f"{_IMAGE}{generator.randbytes(5).hex()} "
-    return document | {"metadata": {"name": name, "labels": labels, "annotations": {"padding": padding}}}
-
-
-def add_workers(api: ApiClient, worker_count: int, request_count: int) -> None:
-    """Add Ready workers, and certificate requests of theirs that were approved."""
-
-    def add_node(number: int) -> None:
-        metadata = {"name": f"worker-{number}", "labels": {"node-role.kubernetes.io/worker": ""}}
-        status = {"conditions": [{"type": "Ready", "status": "True"}]}
-        api.create(NODES_PATH, _make_copy({"metadata": metadata, "status": status}, NODE_BYTES))
-
-    def add_request(number: int) -> None:
-        subject = x509.Name.from_rfc4514_string(
-            f"CN=system:node:worker-{number % worker_count},O=system:nodes"
-        )
-        key = ec.generate_private_key(ec.SECP256R1())
-        request = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
-        spec = {
-            "request": base64.b64encode(request.public_bytes(serialization.Encoding.PEM)).decode(),
-            "signerName": csrs.CLIENT_SIGNER,
-            "usages": ["digital signature", "client auth"],
-        }
-        name = f"csr-{number}"
-        created = api.create(csrs.V1_PATH, {"metadata": {"name": name}, "spec": spec})
-        api.put(
-            csrs.build_approval_path(csrs.V1_PATH, name), csrs.build_approval(created, 0, "the benchmark")
-        )
-
-    with ThreadPoolExecutor(8) as pool:
-        list(pool.map(add_node, range(worker_count)))
-        list(pool.map(add_request, range(request_count)))
+        api.create(path.rpartition("/")[0], make_padded_copy(lab_api.get(path), size))

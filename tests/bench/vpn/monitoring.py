@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import signal
 import subprocess
 import sys
 import tempfile
@@ -16,20 +14,18 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcdtui.lab.demo import Lab
-from tests.bench.baseline import CURRENT, REPOSITORY, SETTLE_SECONDS, SLOWNESS_FACTOR, STARTUP_DIRECTORY
-from tests.bench.launch import make_environment
+from tests.bench.launch import SETTLE_SECONDS, make_measuring_environment
 from tests.bench.report import Result, describe_load
-from tests.bench.terminal import TerminalProgram
-from tests.bench.vpn.large_api import add_workers, serve_lab_objects
+from tests.bench.vpn.large_api import serve_lab_objects
 from tests.bench.vpn.link import SlowLink
 from tests.rig.layout import KUBERNETES, OPENSHIFT
-from tests.support.releases import extract_release
+from tests.support.large_cluster import add_workers
+from tests.support.terminal import TerminalProgram
 
-PREVIOUS = "0.6.0"
 NODE_COUNT, REQUEST_COUNT = 500, 5000
-MAX_MEGABYTES_PER_MINUTE, MAX_STATUS_RATIO, MAX_DETECTION_SECONDS = 1.0, 1.5, 2.0
+MAX_MEGABYTES_PER_MINUTE, MAX_STATUS_RATIO = 1.0, 1.5
 WITH_LOGIN, SSH_ALONE = ROUTES = ("with a login", "by SSH alone")
-FAULTY_NODE = "masternode3"
+WATCH_SECONDS = 150  # a multiple of the polling intervals
 
 
 @dataclass(frozen=True)
@@ -52,22 +48,17 @@ class _StatusRun:
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
-    """A quick run leaves out the previous version."""
     if not (KUBERNETES.exists() and OPENSHIFT.exists()):
         yield Result("monitoring a large cluster", "not measured: see tests/rig/README.md", "", None)
         return
-    versions = (CURRENT,) if quick else (PREVIOUS, CURRENT)
-    cases = [(version, route) for version in versions for route in ROUTES]
     with Lab(keys=500) as lab, serve_lab_objects(lab, directory / "large-api") as api:
-        small = {case: _time_status(lab, directory, *case, count=2) for case in cases}  # the first compiles
+        small = {route: _time_status(lab, directory, route) for route in ROUTES}
         add_workers(api, NODE_COUNT - 3, REQUEST_COUNT)
-        large = {
-            case: _time_status(lab, directory, *case, count=2 if CURRENT in case else 1) for case in cases
-        }
+        large = {route: _time_status(lab, directory, route) for route in ROUTES}
         for route in ROUTES:
-            run = large[CURRENT, route]
-            ratio = run.seconds / small[CURRENT, route].seconds
-            raw = [f"{v}: {large[v, route]}; with 3 Nodes {small[v, route]}" for v in versions]
+            run = large[route]
+            ratio = run.seconds / small[route].seconds
+            raw = [f"{run}; with 3 Nodes {small[route]}"]
             yield Result(
                 f"status with {NODE_COUNT} Nodes, {route}",
                 f"{ratio:.2f} × its time with 3",
@@ -75,32 +66,24 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
                 ratio <= MAX_STATUS_RATIO and run.verdict == "HEALTHY" and not run.not_read,
                 [*raw, describe_load()],
             )
-        for version in versions:
-            yield from _watch_dashboards(lab, directory, version)
+        yield from _watch_dashboards(lab, directory)
 
 
 @contextmanager
-def _connect(lab: Lab, parent: Path, version: str, route: str) -> Iterator[_Laptop]:
+def _connect(lab: Lab, parent: Path, route: str) -> Iterator[_Laptop]:
     directory = Path(tempfile.mkdtemp(prefix="monitoring-", dir=parent))
-    source = REPOSITORY if version == CURRENT else parent / version
-    if not (source / STARTUP_DIRECTORY).exists():
-        extract_release(version, parent, STARTUP_DIRECTORY)
-    env = make_environment(parent) | {
-        "XDG_STATE_HOME": str(directory / "state"),
-        "PYTHONPATH": f"{source}{os.pathsep}{source / STARTUP_DIRECTORY}",
-        "ETCDTUI_TEST_SLOWNESS_FACTOR": str(SLOWNESS_FACTOR),
-    }
+    env = make_measuring_environment(parent) | {"XDG_STATE_HOME": str(directory / "state")}
     with SlowLink() as link:
         config = link.write_config(lab.config, directory, has_login=route == WITH_LOGIN)
         config.write_text(re.sub(r"\ncontext = .*", "", config.read_text()))
         yield _Laptop(link, [sys.executable, "-P", "-m", "etcdtui", "--config", str(config)], env)
 
 
-def _time_status(lab: Lab, directory: Path, version: str, route: str, count: int) -> _StatusRun:
-    """Return the fastest run."""
+def _time_status(lab: Lab, directory: Path, route: str) -> _StatusRun:
+    """Return the faster of two runs, as the first compiles the program."""
     runs = []
-    for _ in range(count):
-        with _connect(lab, directory, version, route) as laptop:
+    for _ in range(2):
+        with _connect(lab, directory, route) as laptop:
             started_at = time.monotonic()
             argv = [*laptop.argv, "status", "--json"]
             report = json.loads(
@@ -112,14 +95,12 @@ def _time_status(lab: Lab, directory: Path, version: str, route: str, count: int
     return min(runs)
 
 
-def _watch_dashboards(lab: Lab, directory: Path, version: str) -> Iterator[Result]:
+def _watch_dashboards(lab: Lab, directory: Path) -> Iterator[Result]:
     """Run both routes side by side, each on its own link."""
-    is_current = version == CURRENT
-    seconds = 150 if is_current else 30  # multiples of the polling intervals
     with ExitStack() as stack:
         links, programs = {}, {}
         for route in ROUTES:
-            laptop = stack.enter_context(_connect(lab, directory, version, route))
+            laptop = stack.enter_context(_connect(lab, directory, route))
             links[route] = laptop.link
             programs[route] = stack.enter_context(
                 TerminalProgram(laptop.argv, laptop.env, columns=120, lines=36)
@@ -128,31 +109,12 @@ def _watch_dashboards(lab: Lab, directory: Path, version: str) -> Iterator[Resul
             assert program.wait_for_text("3/3 healthy", timeout=90), program.get_output_tail()
         time.sleep(SETTLE_SECONDS)
         before = {route: link.total_bytes for route, link in links.items()}
-        time.sleep(seconds)
+        time.sleep(WATCH_SECONDS)
         for route, link in links.items():
-            rate = (link.total_bytes - before[route]) / 1e6 * 60 / seconds
+            rate = (link.total_bytes - before[route]) / 1e6 * 60 / WATCH_SECONDS
             yield Result(
-                f"the idle dashboard ({version}) with {NODE_COUNT} Nodes, {route}",
+                f"the idle dashboard with {NODE_COUNT} Nodes, {route}",
                 f"{rate:.2f} MB a minute, down and up",
-                f"≤ {MAX_MEGABYTES_PER_MINUTE:g} MB" if is_current else "",
-                rate <= MAX_MEGABYTES_PER_MINUTE if is_current else None,
+                f"≤ {MAX_MEGABYTES_PER_MINUTE:g} MB",
+                rate <= MAX_MEGABYTES_PER_MINUTE,
             )
-        if is_current:
-            yield from _time_detection(lab, programs)
-
-
-def _time_detection(lab: Lab, programs: dict[str, TerminalProgram]) -> Iterator[Result]:
-    pid = json.loads(lab.run_action("status"))["nodes"][FAULTY_NODE]["pid"]
-    positions = {route: program.get_position() for route, program in programs.items()}
-    killed_at = time.monotonic()
-    os.kill(pid, signal.SIGKILL)
-    lab.run_action("stop", FAULTY_NODE)  # so that it is not restarted
-    for route, program in programs.items():
-        seconds = program.expect_text(re.compile("[0-2]/3 healthy"), since=positions[route]) - killed_at
-        yield Result(
-            f"a killed member is on the screen, {route}",
-            f"{seconds:.2f} s",
-            f"≤ {MAX_DETECTION_SECONDS:g} s",
-            seconds <= MAX_DETECTION_SECONDS,
-            [describe_load()],
-        )

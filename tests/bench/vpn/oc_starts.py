@@ -1,4 +1,4 @@
-"""How often a replacement and a restore start oc on a lab's hosts, by SSH alone, beside 0.6.0."""
+"""How often a replacement and a restore start oc on a lab's hosts, by SSH alone."""
 
 from __future__ import annotations
 
@@ -13,33 +13,20 @@ from pathlib import Path
 
 from etcdtui.lab import paths
 from etcdtui.lab.demo import Lab
-from tests.bench.baseline import REPOSITORY
-from tests.bench.launch import make_environment
 from tests.bench.report import Result
 from tests.bench.vpn.link import SlowLink
-from tests.support.releases import extract_release
+from tests.support.terminal import make_environment
 
-RELEASE = "0.6.0"
-MAX_RATIO = 0.25
 RUN_TIMEOUT = 1800.0
-PLAYER = Path(__file__).parents[1] / "ssh_player.py"
+PLAYER = Path(__file__).with_name("ssh_player.py")
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
-    directory = directory / "oc-starts"
-    directory.mkdir()
-    sources = {"current": REPOSITORY, RELEASE: extract_release(RELEASE, directory)}
-    starts = {
-        name: count_starts(source, directory / f"run-{name}", quick) for name, source in sources.items()
-    }
-    for procedure in starts[RELEASE]:
-        counts = {name: starts[name][procedure] for name in sources}
-        raw = [f"{name}: {count['oc']} of oc, {count['curl']} of curl" for name, count in counts.items()]
-        ratio = counts["current"]["oc"] / counts[RELEASE]["oc"]
-        yield Result.from_ratio(f"starts of oc in a {procedure}", ratio, RELEASE, MAX_RATIO, raw)
+    for procedure, count in count_starts(directory / "oc-starts", quick).items():
+        yield Result.from_figure(f"starts in a {procedure}", f"{count['oc']} of oc, {count['curl']} of curl")
 
 
-def count_starts(source: Path, directory: Path, quick: bool) -> dict[str, Counter[str]]:
+def count_starts(directory: Path, quick: bool) -> dict[str, Counter[str]]:
     """Return the starts of each program, from the planning of each procedure to its end."""
     starts_file, result_file = directory / "starts", directory / "result.json"
     with Lab(keys=300, pace=0.2 if quick else 1.0, release="4.19") as lab, SlowLink() as link:
@@ -49,7 +36,7 @@ def count_starts(source: Path, directory: Path, quick: bool) -> dict[str, Counte
         with (directory / "steps.log").open("w") as log:
             subprocess.run(
                 [sys.executable, "-u", PLAYER, config, lab.directory, starts_file, result_file],
-                env=make_environment(directory) | {"PYTHONPATH": f"{source}:{PLAYER.parent}"},
+                env=make_environment(directory),
                 stdout=log,
                 timeout=RUN_TIMEOUT,
                 check=True,

@@ -1,6 +1,6 @@
 """``player.py CONFIG JOB`` runs a job as the dashboard would, and prints its events as JSON.
 
-Every question is answered at once. It also runs on 0.6.0.
+Every question is answered at once.
 """
 
 import json
@@ -15,7 +15,6 @@ from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.restore.plan import RestoreRequest
-from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import UserChoice
 
@@ -24,7 +23,6 @@ REQUEST_BY_JOB = {
     "backup": lambda _: BackupRequest(),
     "backup-once": lambda _: BackupRequest(second_node=False),
     "restore": lambda operations: RestoreRequest(operations.survey_for_restore()),
-    "survivor": lambda operations: QuorumRequest(operations.survey_for_restore()),
 }
 
 

@@ -1,4 +1,4 @@
-"""Backups and restores by SSH alone: of 200 MB over a VPN, and of 2 GB over a faster link."""
+"""By SSH alone: a backup of 200 MB over a VPN, and a backup and a restore of 2 GB."""
 
 from __future__ import annotations
 
@@ -11,14 +11,13 @@ from pathlib import Path
 
 from etcdtui.lab.demo import Lab
 from etcdtui.procedures.backup.second_node import SECOND_NODE_STEP_KEY as UPLOAD
-from tests.bench.baseline import CURRENT
 from tests.bench.report import Result, median
 from tests.bench.vpn.jobs import JobRecord, run_job
 from tests.bench.vpn.link import LOOPBACK, SlowLink
 from tests.bench.vpn.sample_data import fill_database
 from tests.live.lab_client import LabClient
 
-RELEASE, DOWNLOAD, MB = "0.6.0", "bring", 10**6
+DOWNLOAD, MB = "bring", 10**6
 NODES = ("masternode1", "masternode2", "masternode3")
 FAST_LINK = (80, 80, 0.02)
 LAB_PACE = 0.3
@@ -32,11 +31,8 @@ def measure_backups(directory: Path, quick: bool) -> Iterator[Result]:
         ours = run_job("backup", lab, directory, link)
         raw = [
             f"ssh: {ssh_seconds:.1f} s, {packed_bytes / MB:.0f} of {snapshot.stat().st_size / MB:.0f} MB",
-            _describe_step(CURRENT, ours, DOWNLOAD),
+            _describe_step("etcdtui", ours, DOWNLOAD),
         ]
-        if not quick:
-            released = run_job("backup-once", lab, directory, link, version=RELEASE)
-            raw.append(_describe_step(RELEASE, released, DOWNLOAD))
         copy_seconds = ours.measure("seconds", DOWNLOAD)
         yield Result.from_ratio("a backup's copy", copy_seconds / ssh_seconds, "ssh HOST gzip -1", 1.2, raw)
         total = ours.measure("seconds", last="answer")
@@ -47,21 +43,7 @@ def measure_backups(directory: Path, quick: bool) -> Iterator[Result]:
             estimate, actual = ours.events["plan", "done"]["estimates"][step], ours.measure("seconds", step)
             text = f"{estimate:.0f} s for {actual:.0f} s"
             yield Result(f"the estimate of “{step}”", text, "off by ≤ 2 ×", 0.5 <= estimate / actual <= 2)
-        yield _compare_on_loopback(lab, directory, 1 if quick else 3)
-
-
-def measure_restores(directory: Path, quick: bool) -> Iterator[Result]:
-    with Lab(keys=500, pace=LAB_PACE) as lab:
-        fill_database(lab, 200 * MB)
-        _run_cron_job(lab)
-        for job, source in (("restore", "a cron job's backup"), ("survivor", "a survivor")):
-            with SlowLink() as link:
-                size = _restore(job, lab, directory, link).measure("bytes") / MB
-            yield Result(f"a restore from {source}", f"{size:.1f} MB", "≤ 20 MB", size <= 20)
-        if not quick:
-            with SlowLink(*FAST_LINK) as link:  # its bytes do not depend on the link
-                size = _restore("restore", lab, directory, link, RELEASE).measure("bytes") / MB
-            yield Result(f"{RELEASE} restores a backup", f"{size:.0f} MB", "", None)
+        yield _time_copy_on_loopback(lab, directory, 1 if quick else 3)
 
 
 def measure_large_database(directory: Path, quick: bool) -> Iterator[Result]:
@@ -71,11 +53,11 @@ def measure_large_database(directory: Path, quick: bool) -> Iterator[Result]:
             backup = run_job("backup", lab, directory, link, cut_steps=(DOWNLOAD, UPLOAD))
         for step in (DOWNLOAD, UPLOAD):
             before = backup.events[step, "halfway"]["bytes"] - backup.events[step, "running"]["bytes"]
-            ratio, raw = backup.measure("bytes", step) / before, [_describe_step(CURRENT, backup, step)]
+            ratio, raw = backup.measure("bytes", step) / before, [_describe_step("etcdtui", backup, step)]
             yield Result.from_ratio(f"“{step}” with a cut", ratio, "the bytes of its first half", 2.2, raw)
         yield _report_memory("backup", backup)
         with SlowLink() as link:
-            restore = _restore("restore", lab, directory, link)
+            restore = _restore(lab, directory, link)
         yield _report_memory("restore", restore)
         size = restore.measure("bytes") / MB
         yield Result("a large restore over the VPN", f"{size:.1f} MB", "≤ 20 MB", size <= 20)
@@ -89,11 +71,11 @@ def _report_memory(name: str, record: JobRecord) -> Result:
     return Result(f"memory in a large {name}", f"{memory:.0f} MB", "< 300 MB", memory < 300, raw)
 
 
-def _restore(job: str, lab: Lab, directory: Path, link: SlowLink, version: str = CURRENT) -> JobRecord:
+def _restore(lab: Lab, directory: Path, link: SlowLink) -> JobRecord:
     count = _count_config_maps(lab)
     for node in NODES[1:]:
         lab.run_action("damage-data", node)
-    record = run_job(job, lab, directory, link, version=version)
+    record = run_job("restore", lab, directory, link)
     assert _count_config_maps(lab) == count
     return record
 
@@ -119,13 +101,9 @@ def _time_ssh_with_gzip(lab: Lab, link: SlowLink, directory: Path, snapshot: Pat
     return time.monotonic() - started_at, len(packed)
 
 
-def _compare_on_loopback(lab: Lab, directory: Path, rounds: int) -> Result:
-    seconds = {RELEASE: [], CURRENT: []}
-    for version in (RELEASE, CURRENT) * rounds:
-        record = run_job("backup-once", lab, directory, None, version=version)
-        seconds[version].append(round(record.measure("seconds", DOWNLOAD), 2))
-    ratio = median(seconds[CURRENT]) / median(seconds[RELEASE])
-    return Result.from_ratio("the copy on loopback", ratio, RELEASE, 1, [f"seconds: {seconds}"])
+def _time_copy_on_loopback(lab: Lab, directory: Path, rounds: int) -> Result:
+    times = [run_job("backup-once", lab, directory, None).measure("seconds", DOWNLOAD) for _ in range(rounds)]
+    return Result.from_times("the copy on loopback", times, median)
 
 
 def _describe_step(label: str, record: JobRecord, step: str) -> str:

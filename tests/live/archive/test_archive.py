@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from etcdtui import __version__
-from tests.bench.terminal import TerminalProgram
 from tests.live.labs import Lab
 from tests.live.store_servers import make_certificate, serve_moto
+from tests.support.terminal import TerminalProgram
 from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [

@@ -13,10 +13,9 @@ from pathlib import Path
 import pytest
 
 from etcdtui.ui.widgets.key_debounce import DEBOUNCE_SECONDS
-from tests.bench.launch import make_environment
-from tests.bench.terminal import TerminalProgram
 from tests.live.lab_client import LabClient
 from tests.live.labs import Lab
+from tests.support.terminal import TerminalProgram, make_environment
 from tests.support.waiting import PROBE_INTERVAL, PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live

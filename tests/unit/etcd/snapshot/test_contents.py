@@ -14,13 +14,13 @@ from etcdtui.etcd.snapshot.diff import compare_entries, compare_snapshots
 from etcdtui.etcd.snapshot.samples import read_samples
 from etcdtui.model.backups.contents import ObjectName, parse_object_name
 from etcdtui.openshift.objects.selectors import find_keys
-from tests.bench.synthetic_snapshot import write_snapshot
 from tests.support.backups.snapshot_files import (
     BUMPED_SNAPSHOT,
     REAL_SNAPSHOTS,
     with_page,
     write_snapshot_file,
 )
+from tests.support.backups.synthetic_snapshot import write_snapshot
 from tests.support.recorded_output import RECORDED_VERSIONS
 
 

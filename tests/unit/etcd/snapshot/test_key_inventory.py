@@ -11,8 +11,8 @@ from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.model.space.inventory import KeyInventory, KeyUsage
 from etcdtui.model.space.nodes import NodeType
 from etcdtui.model.space.tree import Grouping, build_tree
-from tests.bench.synthetic_snapshot import write_values
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS, write_snapshot_file
+from tests.support.backups.synthetic_snapshot import write_values
 from tests.support.recorded_output import RECORDED_VERSIONS
 
 

@@ -14,13 +14,26 @@ import termios
 import threading
 import time
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from etcdtui.child_processes import processes
+
+FOOTER_TEXT = "Quit"
 EXPECT_TIMEOUT = 90.0  # seconds
 _ESCAPES = re.compile(
     rb"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)|\x1bP.*?\x1b\\|\x1b[ -/]*[0-~]"
 )
+
+
+def make_environment(directory: Path) -> dict[str, str]:
+    """Return an environment with bytecode and state in ``directory``, like an installed package."""
+    env = processes.make_python_environment()
+    for name in ("PYTHONDONTWRITEBYTECODE", "NO_COLOR", "TEXTUAL_THEME", "COLUMNS", "LINES"):
+        env.pop(name, None)
+    state = {"XDG_STATE_HOME": str(directory / "state"), "PYTHONPYCACHEPREFIX": str(directory / "pycache")}
+    return {**env, **state, "TERM": "xterm-256color", "COLORTERM": "truecolor"}
 
 
 class TerminalProgram:
