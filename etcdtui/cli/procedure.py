@@ -12,7 +12,7 @@ from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import Commands, SharedOptions
-from etcdtui.cli.runs.plan_text import print_plan
+from etcdtui.cli.runs.plan_text import make_plan_event, print_plan
 from etcdtui.cli.session import (
     EXIT_FAILED,
     EXIT_OK,
@@ -149,11 +149,13 @@ def plan_and_run(
             return EXIT_FAILED
         if not as_json:
             print_access_faults(cluster.view())
-        if dry_run:
-            print_plan(procedure, as_json=as_json, names=names_to_json(cluster.view()))
-            return EXIT_OK
-        if not yes:
-            print_plan(procedure, as_json=as_json, names=names_to_json(cluster.view()))
+        if dry_run or not yes:
+            if as_json:
+                print(json.dumps({**make_plan_event(procedure), **names_to_json(cluster.view())}))
+            else:
+                print_plan(procedure)
+            if dry_run:
+                return EXIT_OK
             print_wrapped("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
             return EXIT_PARTIAL
         return run_to_completion(

@@ -16,11 +16,10 @@ from etcdtui.cli.runs.dry_run import (
     EXIT_RISK_TO_ACCEPT,
     add_dry_run_options,
     dry_run_to_json,
-    print_dry_run,
     refusal_to_json,
     steps_to_json,
 )
-from etcdtui.cli.runs.plan_text import outage_to_json
+from etcdtui.cli.runs.plan_text import outage_to_json, print_plan
 from etcdtui.cli.session import find_node, list_members, open_cluster, print_refusal
 from etcdtui.cli.terminal_output import wrap_for_terminal
 from etcdtui.errors import ConfigError, NotAllowed
@@ -100,7 +99,7 @@ def _run_replace_command(options: argparse.Namespace) -> int:
         plan = dry_run_to_json(procedure, _plan_to_json(procedure, node))
         print(json.dumps({**names_to_json(view), **plan}, indent=2))
     else:
-        print_dry_run(procedure, steps=options.steps)
+        print_plan(procedure, steps=options.steps)
         print(f"\n{wrap_for_terminal(_advise_running(node.name, options))}")
     return EXIT_RISK_TO_ACCEPT if procedure.warning or _get_replacement(procedure).accept else EXIT_PLAN_READY
 

@@ -20,12 +20,11 @@ from etcdtui.cli.runs.dry_run import (
     EXIT_RISK_TO_ACCEPT,
     add_dry_run_options,
     dry_run_to_json,
-    print_dry_run,
     print_lines,
     refusal_to_json,
     steps_to_json,
 )
-from etcdtui.cli.runs.plan_text import outage_to_json
+from etcdtui.cli.runs.plan_text import outage_to_json, print_plan
 from etcdtui.cli.terminal_output import print_wrapped
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
@@ -160,7 +159,7 @@ def show_restore_plan(
             print(json.dumps({**names_to_json(cluster.view()), **_plan_to_json(advice, procedure)}, indent=2))
         else:
             _print_advice(advice, details=steps)
-            print_dry_run(procedure, steps=steps)
+            print_plan(procedure, steps=steps)
         return EXIT_RISK_TO_ACCEPT if procedure.get_decision(RestoreTargets).accept else EXIT_PLAN_READY
 
 

@@ -1,8 +1,7 @@
-"""Formats the plan of a restore or a replacement as lines of text. No I/O."""
+"""Formats a plan as lines of text. No I/O."""
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
@@ -14,6 +13,7 @@ from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.text import format_count, format_duration, sanitize
 
 MAX_LINE_LENGTH = 4000  # characters
@@ -67,7 +67,7 @@ def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
 
 
 def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
-    """Yield the plan's reasons, then every step with its reason and exact command."""
+    """Yield the plan's reasons, then every step with its reason and command."""
     yield TextLine()
     yield TextLine("Steps", LineKind.HEADING)
     yield from (TextLine(reason, indent=2) for reason in procedure.reasons)
@@ -78,7 +78,8 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
         yield TextLine(f"{number:>3}. {step.title}{host_text}{time_text}", LineKind.STEP)
         yield TextLine(step.explanation, indent=5)
         if step.argv:
-            yield TextLine(format_step_command(step), LineKind.COMMAND, indent=5)
+            command = f"$ {format_typed_command(step.argv)}{format_fallback_note(step)}"
+            yield TextLine(command, LineKind.COMMAND, indent=5)
         else:
             for manual in step.manual_commands:
                 yield TextLine(format_manual_command(manual.command, manual.host), LineKind.COMMAND, indent=5)
@@ -98,7 +99,7 @@ def format_refusal_details(refusal: NotAllowed) -> Iterator[TextLine]:
 
 
 def has_time_estimates(procedure: Procedure) -> bool:
-    """A replacement has none, because it depends on how long the platform takes to provide a host."""
+    """Only a restore has them. A replacement depends on how long the platform takes to provide a host."""
     return procedure.kind in RESTORE_KINDS
 
 
@@ -115,18 +116,3 @@ def list_steps_with_phrase(steps: Sequence[Step]) -> Sequence[Step]:
 def format_fallback_note(step: Step) -> str:
     """Return a comment for a command that may never run, or ""."""
     return "  # only if needed" if isinstance(step.action, LocalWork) and step.action.is_fallback else ""
-
-
-def format_step_command(step: Step) -> str:
-    """Return the command as a user would type it.
-
-    etcdtui's own scripts are not installed on the hosts, so they are shown by name and arguments.
-    """
-    argv = list(step.argv)
-    if "-c" in argv:  # sh -c SCRIPT NAME ARGUMENTS…
-        script_index = argv.index("-c") + 1
-        is_own_script = "\n" in argv[script_index]
-        if is_own_script:
-            name, *arguments = argv[script_index + 1 :]
-            return f"script {name.removeprefix('etcdtui-')}: {shlex.join(arguments)}"
-    return f"$ {shlex.join(argv)}{format_fallback_note(step)}"

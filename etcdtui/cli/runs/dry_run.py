@@ -27,16 +27,6 @@ def add_dry_run_options(command: argparse.ArgumentParser) -> None:
     command.add_argument("--steps", action="store_true", help="also show every step and its command")
 
 
-def print_dry_run(procedure: Procedure, *, steps: bool) -> None:
-    from etcdtui.procedures.plan_lines import format_plan_lines, format_step_lines
-
-    print_lines(format_plan_lines(procedure))
-    if steps:
-        print_lines(format_step_lines(procedure))
-    else:
-        print("\nAdd --steps to see every step and its command.")
-
-
 def print_lines(lines: Iterable[TextLine]) -> None:
     from etcdtui.procedures.plan_lines import LineKind
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from etcdtui.cli.health.diagnose_output import print_result
-from etcdtui.cli.runs.dry_run import print_dry_run
+from etcdtui.cli.runs.plan_text import print_plan
 from etcdtui.cli.session import print_refusal
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import use_hint_style
@@ -64,7 +64,7 @@ def test_read_only_diagnosis_shows_the_manual_repair(simulate, capsys):
 def test_discouraged_replacement_names_commands_and_no_keys(simulate, capsys):
     cluster, etcdtui = simulate()
     inject(cluster, "stopped", NODE_3)
-    print_dry_run(etcdtui.plan(ReplaceRequest(0xA3)), steps=False)
+    print_plan(etcdtui.plan(ReplaceRequest(0xA3)), steps=False)
     output = capsys.readouterr().out
     assert "etcdtui fix masternode3" in output and START_KUBELET in output and "Esc" not in output
 

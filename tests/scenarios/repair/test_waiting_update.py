@@ -56,7 +56,7 @@ def test_plan_states_the_outage_and_the_command_that_avoids_it(simulate, capsys,
     plan = etcdtui.plan(request_)
     assert isinstance(plan.outage, Outage) and plan.warning
     assert plan.alternative_command.command == PAUSE
-    print_plan(plan, as_json=False)
+    print_plan(plan)
     assert PAUSE in capsys.readouterr().out
     assert PAUSE in make_plan_event(plan)["warning"]
 

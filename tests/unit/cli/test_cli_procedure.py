@@ -56,8 +56,9 @@ def run_with_plan(monkeypatch: pytest.MonkeyPatch, plan: Callable[..., Procedure
 def test_procedure_runs_only_if_the_yes_flag_is_given_and_dry_run_is_not(monkeypatch, capsys):
     assert run_with_plan(monkeypatch, lambda *_: REPAIR_PLAN) == 1
     output = capsys.readouterr()
-    assert "Cause: it is frozen" in output.out and "masternode2: short-thing" in output.out
-    assert output.out.count("Take a backup") == 1 and "--yes" in output.err
+    assert "Cause     it is frozen" in output.out and "on masternode2" in output.out
+    assert "$ short-thing" in output.out
+    assert "Take a backup" in output.out and "--yes" in output.err
     assert run_with_plan(monkeypatch, lambda *_: REPAIR_PLAN, dry_run=True, yes=True) == 0
     assert run_with_plan(monkeypatch, lambda *_: REPAIR_PLAN, yes=True) == 77
 

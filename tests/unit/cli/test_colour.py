@@ -116,13 +116,13 @@ def test_plan_and_run_show_warnings_failures_and_results_in_their_colours(monkey
     step = make_job_step()
     procedure = replace(make_procedure(step), warning="Careful")
     monkeypatch.setattr("sys.stdout", terminal := FakeTerminal())
-    print_plan(procedure, as_json=False)
+    print_plan(procedure)
     printer = RunPrinter(procedure, terminal, verbose=False)
     for state in (StepState.RUNNING, StepState.FAILED, StepState.DONE):
         printer.show_event(StepChanged(step.key, state))
     printer.show_event(Finished(Ending.STOPPED, "done"))
     output = terminal.getvalue()
     assert find_text_in_tone(output, Tone.WARN) == ["▲ Careful", "stopped"]
-    assert find_text_in_tone(output, Tone.ACTION) == ["sudo long-thing", "running"]
+    assert find_text_in_tone(output, Tone.ACTION) == ["$ sudo long-thing", "running"]
     assert find_text_in_tone(output, Tone.BAD) == ["failed"]
     assert find_text_in_tone(output, Tone.GOOD) == ["done"]

@@ -79,7 +79,7 @@ def test_dry_run_prints_a_short_plan_and_the_steps_option_adds_the_commands(monk
     assert output.count("you type: prod 20") == 1 and "cluster-restore.sh" not in output
     assert run_dry_run(make_restorable_survey(), monkeypatch, tmp_path, steps=True) == 0
     output = capsys.readouterr().out
-    command = "$ sudo -n env ETCD_ETCDCTL_RESTORE_ENABLE_BUMP=true /usr/local/bin/cluster-restore.sh"
+    command = "$ sudo env ETCD_ETCDCTL_RESTORE_ENABLE_BUMP=true /usr/local/bin/cluster-restore.sh"
     assert f"{command} /home/core/backup/restore-" in output
     assert "Member data" in output and "masternode2" in output
     assert "set -eu" not in output  # our scripts are named, not printed
@@ -158,7 +158,7 @@ def test_quorum_restore_is_planned_without_a_backup(monkeypatch, tmp_path, capsy
     assert run_dry_run(survey_result, monkeypatch, tmp_path, quorum=True, steps=True) == 0
     output = capsys.readouterr().out
     assert "Restore the quorum of prod on masternode2" in output
-    assert "$ sudo -n /usr/local/bin/quorum-restore.sh" in output and "nothing has run" in output
+    assert "$ sudo /usr/local/bin/quorum-restore.sh" in output and "nothing has run" in output
     assert (
         run_dry_run(survey_result, monkeypatch, tmp_path, quorum=True, as_json=True, host="masternode1") == 1
     )

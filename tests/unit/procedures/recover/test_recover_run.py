@@ -190,7 +190,7 @@ def test_plan_of_many_objects_fits_a_small_screen(cluster, number, capsys):
     kinds = ("Secret", "ConfigMap", "Service", "Deployment", "Role", "Widget", "RoleBinding", "Event")
     cluster.back_up([*SHOP, *(make_object(kinds[n % len(kinds)], f"object-{n}") for n in range(number))])
     procedure = cluster.plan()
-    print_plan(procedure, as_json=False)
+    print_plan(procedure)
     lines = capsys.readouterr().out.splitlines()
     assert len(lines) < 24 and max(map(len, lines)) <= 80
     assert cluster.api.reads < 30
