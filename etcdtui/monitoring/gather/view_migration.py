@@ -150,6 +150,9 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Renamed(Disruption, "restart-loop", "other"),
         Renamed(Disruption, "waits", "other"),
         Renamed(Disruption, "new-cluster", "other"),
+        Removed(RunProgress, "earlier_pause_seconds"),
+        Removed(RunProgress, "awaits_members"),
+        Added(Lock, "key_instead_of_resuming", None),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)
