@@ -4,32 +4,38 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import pairwise
 
 from etcdtui.advice_text import Advice
 from etcdtui.config.user import get_backups_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.guidance.current_hints import format_cli_command, format_key
+from etcdtui.guidance.current_hints import format_cli_command, format_key, get_hint_style
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.step_text import list_step_details
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS
+from etcdtui.model.cluster.run_access import make_step_instead_of_resuming
 from etcdtui.model.cluster.unread_sources import list_late_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.shared_run import SharedRun, find_shared_run
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures import registry
+from etcdtui.procedures.abandoning import (
+    AbandonedWork,
+    choose_key_instead_of_resuming,
+    describe_abandoned_work,
+)
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.jobs.job_follower import make_job
 from etcdtui.procedures.engine.jobs.unfinished_jobs import (
-    describe_known_running_job,
     list_unfinished_jobs,
     parse_job,
+    require_no_known_running_job,
 )
 from etcdtui.procedures.engine.locking.locks import release_leftover_locks
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Procedure, Step
@@ -70,6 +76,7 @@ class Interruption:
     should_close: bool = False  # `resume --close` accepts it: everything that it stopped is back
     should_undo: bool = False  # it was abandoned for an undo, so it cannot be resumed
     other_step: str = ""  # what to do first or instead, if resuming cannot work now
+    abandoned_work: AbandonedWork = field(default_factory=AbandonedWork)  # if it were abandoned now
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +130,7 @@ class Interruptions:
             if unread
             else ""
         )
-        outlook = "You can then resume or abandon it."
+        outlook = "You can then abandon it, or resume it if this version has the same steps."
         if lock.is_abandoned:
             outlook = "It was abandoned in order to be undone, and you can then do that."
         return Interruption(
@@ -139,7 +146,7 @@ class Interruptions:
         """Return another machine's run as an interrupted one of this machine. Raises EtcdTuiError."""
         if self._cluster.read_only:
             raise make_read_only_error(self._cluster.view().name)
-        if phrase not in (self._cluster.view().name, self._cluster.name):  # 0.6.0 asked for the address
+        if phrase != self._cluster.view().name:
             raise NotAllowed(
                 "That does not match.", f"Type “{self._cluster.view().name}”.", code=Refusal.BAD_REQUEST
             )
@@ -310,6 +317,7 @@ class Interruptions:
         # Imported late, because they load the planners.
         from etcdtui.procedures.engine.checks import RunContext
         from etcdtui.procedures.restore.remaining_summary import summarize_remaining
+        from etcdtui.procedures.run_outcome import read_run_end
 
         run = _confine_local_rule(self._journal.read_run(interruption.id))
         if run.was_abandoned_for_undo:
@@ -318,6 +326,10 @@ class Interruptions:
                 f"Undo it ({format_key(WriteKey.UNDO_RESTORE)}), or restore again.",
                 code=Refusal.RUN_ENDED,
             )
+        end = read_run_end(run)
+        if key := end.key_instead_of_resuming:
+            step = make_step_instead_of_resuming(get_hint_style(), self._cluster.read_only, end.noun, key)
+            raise NotAllowed(end.resume_refusal, code=Refusal.UNREADABLE_RECORD, next_step=step)
         procedure = registry.rebuild_for_resume(run)
         if self._cluster.read_only and procedure.writes:
             raise make_read_only_error(self._cluster.view().name)
@@ -352,13 +364,7 @@ class Interruptions:
         if _has_locked_hosts(run):
             if self._cluster.read_only:
                 raise make_read_only_error(self._cluster.view().name)
-            running_message = describe_known_running_job(
-                self._cluster.runner, list_unfinished_jobs(run.entries)
-            )
-            if running_message:
-                raise NotAllowed(
-                    running_message, "Resume the run to see how it ends, or to stop it.", code=Refusal.BUSY
-                )
+            require_no_known_running_job(self._cluster.runner, list_unfinished_jobs(run.entries))
         self._release_pauses(run)
         self._journal.abandon(interruption.id, reason.strip(), self._cluster.now())
         run = self._journal.read_run(interruption.id)
@@ -405,6 +411,7 @@ class Interruptions:
             message,
             current_state,
             other_step=self._find_step_other_than_resuming(run),
+            abandoned_work=describe_abandoned_work(run),
             details=tuple(details),
             can_undo=can_undo,
             state_from_record=from_record,
@@ -416,8 +423,10 @@ class Interruptions:
     def _find_step_other_than_resuming(self, run: RunRecord) -> str:
         from etcdtui.procedures.run_outcome import choose_step_after_run, read_run_end
 
-        step = choose_step_after_run(read_run_end(run), self._cluster.view())
-        if step.kind in (NextStepKind.RESUME, NextStepKind.UNDO, NextStepKind.ABANDON):
+        end = read_run_end(run)
+        step = choose_step_after_run(end, self._cluster.view())
+        is_on_run_page = step.kind in (NextStepKind.RESUME, NextStepKind.UNDO, NextStepKind.ABANDON)
+        if is_on_run_page and not end.key_instead_of_resuming:
             return ""
         return Advice(step.message, *list_step_details(step, step.message))
 
@@ -427,16 +436,18 @@ class Interruptions:
         if step is None:
             return "Nothing had been run on a host yet."
         try:
-            steps = registry.rebuild_for_resume(run).steps
+            steps = registry.rebuild_procedure(run).steps
         except EtcdTuiError as error:
             return error.message
         planned = next((candidate for candidate in steps if candidate.key == step.key), None)
         if planned is None:
-            return f"“{sanitize(step.title)}” was left to you. A resumed run does whatever is missing itself."
+            return ""
         step_history = build_history(run.entries).get_step(step.key)
         if step_history.state is StepState.WAITING and not step_history.announced:
             return f"It was waiting for an answer before “{sanitize(step.title)}”, which has not run."
         if not isinstance(planned.action, HostJob):
+            if choose_key_instead_of_resuming(run):  # nothing will check that step's result
+                return ""
             return _describe_step_without_job(planned, sanitize(step.title), step_history)
         if not step_history.announced:
             return ""

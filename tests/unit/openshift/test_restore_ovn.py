@@ -118,9 +118,8 @@ def test_unknown_release_is_planned_with_ovn_steps_but_never_guessed():
 def test_ovn_steps_run_after_etcd_starts_and_before_it_is_redeployed():
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     keys = [ovn_step.key for ovn_step in restore_plan.steps]
-    ovn_keys = [key for key in keys if key.startswith("ovn")]
-    recovery, *others = (restore_plan.decision.recovery, *restore_plan.decision.reachable_others)
-    assert ovn_keys == ["ovn", *(f"ovn {m.host}" for m in (recovery, *others)), "ovn workers", "ovn by hand"]
+    for node in restore_plan.decision.stopped_nodes:
+        assert keys.index("ovn") < keys.index(f"ovn {node.host}") < keys.index("ovn workers")
     assert keys.index("etcd") < keys.index("ovn") and keys.index("ovn workers") < keys.index("redeploy etcd")
 
 

@@ -23,8 +23,8 @@ from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.jobs.unfinished_jobs import (
     check_no_job_running,
-    describe_known_running_job,
     list_unfinished_jobs,
+    require_no_known_running_job,
 )
 from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, Procedure, Step
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
@@ -92,7 +92,6 @@ from etcdtui.procedures.takeover.transfer import abandon_for_undo
 from etcdtui.text import format_duration, sanitize
 
 KIND = UNDO_KIND
-_WAIT_FOR_SCRIPT_HINT = "Resume that run until its result is known, then undo it."
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,8 +154,7 @@ def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferP
         )
     earlier_undos = list_related_runs(run, context.list_runs())
     undo = _make_undo_parameters(context, run, restore, earlier_undos)
-    if running_jobs_message := describe_known_running_job(cluster.runner, undo.open):
-        raise NotAllowed(running_jobs_message, _WAIT_FOR_SCRIPT_HINT, code=Refusal.BUSY)
+    require_no_known_running_job(cluster.runner, undo.open)
     decision = (
         UndoDecision(undo, quorum=restore)
         if isinstance(restore, QuorumDecision)

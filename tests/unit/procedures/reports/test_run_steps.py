@@ -5,7 +5,6 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.procedures import registry
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT
 from etcdtui.procedures.journal.reader import JournalEntry, PlannedStep
@@ -41,13 +40,15 @@ def restore_plan():
 
 
 @pytest.mark.parametrize("header", RELEASED_HEADERS, ids=lambda header: header["id"])
-def test_record_of_a_released_version_has_the_lines_of_the_plan_that_resumes_it(header, tmp_path):
+def test_record_of_a_released_version_lists_all_its_steps_and_each_phase_once(header, tmp_path):
     run = read_run_from_header(header, tmp_path)
-    steps = [step for step in registry.rebuild_procedure(run).steps if step.key in {s.key for s in run.steps}]
     results = list_step_results(run)
-    assert [{part.key for part in result.parts or (result,)} for result in results] == [
-        {step.key for step in phase.steps} for phase in group_into_phases(steps)
+    assert [part.key for result in results for part in result.parts or (result,)] == [
+        s.key for s in run.steps
     ]
+    phase_titles = [result.title for result in results if result.parts]
+    assert len(set(phase_titles)) == len(phase_titles)
+    assert phase_titles or run.kind != "restore"
     assert [result.number for result in results] == [str(number + 1) for number in range(len(results))]
 
 

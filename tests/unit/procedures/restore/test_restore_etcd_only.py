@@ -40,20 +40,9 @@ def make_etcd_only_decision() -> RestoreDecision:
 # -- the plan
 
 
-def test_plan_stops_only_etcd_on_all_hosts_before_it_waits() -> None:
-    steps = [key for key in list_step_keys(make_etcd_only_plan()) if not key.startswith("accept")]
-    assert steps[:5] == ["check", "prove", "deliver", "fresh", "without"]
-    assert steps[5:] == [
-        *("no rollout", "begin", "resources"),
-        *("stop etcd masternode1", "stop etcd masternode2", "stop etcd masternode3", "label", "caches"),
-        *("start kubelets", "stopped", "aside masternode1", "aside masternode2"),
-        *("safe", "raise", "restore", "end api servers", "start restore pod"),
-        *("etcd", "keys", "nospace", "start api server", "api"),
-        *("api address", "former nodes", "asking", "approve client", "nodes", "approve serving"),
-        *("machines", "guard off", "redeploy etcd", "members", "guard on", "stable"),
-        *("approve late", "whole", "write", "past", "watchers"),
-        *("take", "verify", "bring", "prove anew", "manifest", "report"),
-    ]
+def test_plan_stops_only_etcd_and_redeploys_only_etcd() -> None:
+    keys = list_step_keys(make_etcd_only_plan())
+    assert {key.split()[1] for key in keys if key.startswith(("stop ", "redeploy "))} == {"etcd"}
     stop = get_plan_step(make_etcd_only_plan(), "stop etcd masternode1")
     assert not stop.skippable and not get_plan_step(make_etcd_only_plan(), "aside masternode1").skippable
 

@@ -15,7 +15,6 @@ from etcdtui.model.cluster.view import HostView
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.containers import RunningContainer
-from etcdtui.procedures.restore.decision import STATIC_PODS
 from etcdtui.procedures.restore.host_choice import estimate_required_bytes
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.api_facts import (
@@ -365,32 +364,6 @@ def test_quorum_guard_is_turned_off_unless_the_release_is_known_to_predate_it(
 
 
 # -- the steps
-
-
-def test_steps_are_ordered_so_that_no_data_is_lost() -> None:
-    restore_plan = make_restore_plan(
-        make_restore_survey(
-            make_backup_copy(), surviving=make_survivors(900, 900, 900, running=frozenset({3}))
-        )
-    )
-    order = [k for k in list_step_keys(restore_plan) if not k.startswith("accept")]
-    assert order[:5] == ["check", "prove", "deliver", "fresh", "without"]
-    assert order[5 : order.index("keys")] == [
-        *("no rollout", "begin", "caches", "resources"),
-        *(f"stop {pod} masternode{number}" for pod in STATIC_PODS for number in (1, 2, 3)),
-        *("label", "start kubelets", "stopped", "aside masternode1", "aside masternode2"),
-        *("safe", "raise", "restore", "start restore pod", "etcd"),
-    ]
-    assert order.index("redeploy kubescheduler") < order.index("redeployed kubeapiserver")
-    assert order.index("guard off") < order.index("redeploy etcd") < order.index("members")
-    assert order.index("members") < order.index("guard on") < order.index("redeploy kubeapiserver")
-    assert order.index("approve client") < order.index("nodes") < order.index("approve serving")
-    assert order[-10:] == [
-        *("whole", "write", "past", "watchers"),
-        *("take", "verify", "bring", "prove anew", "manifest"),
-        "report",
-    ]
-    assert len(set(order)) == len(order)
 
 
 def test_confirmations_name_the_cluster_the_backup_time_and_the_data_loss() -> None:

@@ -91,6 +91,10 @@ def backup_step(
     script = sandbox.recovery_host.path("/usr/local/bin/cluster-backup.sh")
     script.write_text(SCRIPT.format(snapshot=tmp_path / "real.db"))
     script.chmod(0o755)
+    for pod in STATIC_PODS:
+        directory = f"/etc/kubernetes/static-pod-resources/{pod}-pod-7"
+        sandbox.recovery_host.path(f"{directory}/{pod}-pod.yaml").write_text(pod)
+        sandbox.recovery_host.path(f"/etc/kubernetes/manifests/{pod}-pod.yaml").write_text(directory)
     url = make_healthy_view().endpoints[0].url
     recovery = replace(sandbox.decision.recovery, client_url=url)
     sandbox.decision = replace(sandbox.decision, recovery=recovery, fresh=FreshBackup("masternode1", 10))
@@ -151,11 +155,8 @@ def test_etcdctl_takes_the_fresh_backup_only_while_a_restore_pod_runs(
 ) -> None:
     host_sandbox, _ = backup_step
     host, decision = host_sandbox.recovery_host, host_sandbox.decision
-    for pod in STATIC_PODS:
-        directory = f"/etc/kubernetes/static-pod-resources/{pod}-pod-7"
-        host.path(f"{directory}/{pod}-pod.yaml").write_text(pod)
-        if pod != "etcd" or etcd_pod == "usual":
-            host.path(f"/etc/kubernetes/manifests/{pod}-pod.yaml").write_text(directory)
+    if etcd_pod != "usual":
+        host.path("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("a restore pod names no revision")
     url = "elsewhere" if "not answering" in etcd_pod else decision.recovery.client_url
     etcdctl = host.path("/tools/etcdctl")
     etcdctl.write_text(ETCDCTL.format(url=url, snapshot=tmp_path / "real.db"))

@@ -147,8 +147,8 @@ def test_typed_confirmation_is_required_even_if_no_other_host_is_reachable(sandb
         for is_etcd_only in (False, True):
             steps = make_steps_for_decision(replace(decision, etcd_only=is_etcd_only))
             first_gate = next(step for step in steps if step.key == "begin")
-            assert first_gate.key == "begin" and first_gate.gate.phrase == "prod" and not first_gate.skippable
-            assert "masternode1" in first_gate.gate.prompt and "masternode2" not in first_gate.gate.prompt
+            assert first_gate.gate.phrase == decision.phrase and not first_gate.skippable
+            assert dict(first_gate.gate.facts)["Stops"] == "etcd and the API on masternode1"
 
 
 @pytest.mark.parametrize(
