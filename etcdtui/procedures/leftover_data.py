@@ -170,7 +170,7 @@ def _make_move_step(leftovers: HostLeftovers) -> Step:
         ),
         prechecks=(_check_same_mount(leftovers),),
         already_done=_check_leftovers_moved(leftovers),
-        goal=Goal(_check_leftovers_moved(leftovers)),
+        goal=Goal(_check_leftovers_moved(leftovers), needs_pod=False),
         cancel_note="Anything already moved keeps its new name.",
         changes=tuple(_make_move_change(leftovers, source, target) for source, target in leftovers.moves),
     )

@@ -2,8 +2,8 @@
 
 A host's runtime is asked where possible, because the API may be down, or have the statuses of a backup.
 
-``tests/scenarios/runs/test_watched_waits.py`` fails for a new goal that neither watches the pods nor is
-listed there as waiting for something else.
+``tests/scenarios/runs/test_watched_waits.py`` fails for a new goal that neither watches the pods nor sets
+``needs_pod=False``.
 """
 
 from __future__ import annotations

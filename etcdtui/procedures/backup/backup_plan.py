@@ -402,7 +402,7 @@ def make_check_files_step(decision: BackupDecision) -> Step:
         title=f"Check both files on {decision.host}",
         explanation="The snapshot must match its checksum, and the resources archive must unpack.",
         host=decision.host,
-        goal=Goal(checks.check_backup_on_host(decision), timeout=5.0),
+        goal=Goal(checks.check_backup_on_host(decision), timeout=5.0, needs_pod=False),
         skippable=False,
     )
 

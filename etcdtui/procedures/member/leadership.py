@@ -160,7 +160,7 @@ def build(
         host=transfer.host,
         gate=_make_transfer_gate(leader_name, transfer),
         already_done=check_leadership_moved(transfer),
-        goal=Goal(check_leadership_moved(transfer)),
+        goal=Goal(check_leadership_moved(transfer), needs_pod=False),
         skippable=False,
         changes=(make_leader_change(transfer, leader_name),),
     )

@@ -208,7 +208,7 @@ def build(
             action=ManualTask(_list_reboot_commands(decision)),
             host=decision.host,
             already_done=tracker.check_is_down,
-            goal=Goal(tracker.check_went_down, REMINDER_INTERVAL),
+            goal=Goal(tracker.check_went_down, REMINDER_INTERVAL, needs_pod=False),
         ),
         Step(
             key="back",
@@ -290,7 +290,7 @@ def _make_leadership_step(decision: MaintenanceDecision, move: LeadershipTransfe
             action="Move",
         ),
         already_done=leadership.check_other_member_leads(decision.member, decision.name),
-        goal=Goal(leadership.check_other_member_leads(decision.member, decision.name)),
+        goal=Goal(leadership.check_other_member_leads(decision.member, decision.name), needs_pod=False),
         changes=(leadership.make_leader_change(move, decision.name),),
     )
 

@@ -195,7 +195,7 @@ def _make_leadership_step(target: DefragmentTarget, transfer: LeadershipTransfer
         action=HostCommand(transfer.argv, explain=leadership.make_failure_explainer(transfer)),
         host=transfer.host,
         already_done=leadership.check_other_member_leads(target.member, target.name),
-        goal=Goal(leadership.check_other_member_leads(target.member, target.name)),
+        goal=Goal(leadership.check_other_member_leads(target.member, target.name), needs_pod=False),
         cancel_note=f"The run stops. {target.name} stays leader unless the command has already run.",
         skippable=False,
         phase=f"Defragment {target.name}",

@@ -225,7 +225,7 @@ def _make_free_space_step(decision: RepairDecision, largest: Sequence[PathSize])
         action=ManualTask(),
         host=decision.host,
         already_done=_check_disk_has_space(decision),
-        goal=Goal(_check_disk_has_space(decision), REMINDER_INTERVAL),
+        goal=Goal(_check_disk_has_space(decision), REMINDER_INTERVAL, needs_pod=False),
         cancel_note="The run stops waiting. Nothing on the disk is changed.",
     )
 

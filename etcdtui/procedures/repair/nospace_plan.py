@@ -443,6 +443,7 @@ def _make_compaction_steps(
         goal=Goal(
             nospace_checks.CompactionSettledCheck(decision.revision, decision.left_out_ids),
             COMPACTION_TIMEOUT,
+            needs_pod=False,
         ),
         cancel_note="etcdctl is stopped, but etcd still finishes the compaction. No key is lost.",
         skippable=False,
@@ -479,7 +480,7 @@ def _make_disarm_step(decision: NospaceDecision) -> Step:
         make_gate=nospace_checks.make_near_quota_gate,
         prechecks=(nospace_checks.check_below_quota(decision.left_out_ids),),
         already_done=nospace_checks.check_no_alarms,
-        goal=Goal(nospace_checks.check_no_alarms),
+        goal=Goal(nospace_checks.check_no_alarms, needs_pod=False),
         cancel_note="The run stops. The alarm stays raised, and nothing can be written.",
         skippable=False,
         changes=(StepChange("the alarm was disarmed", planned="the alarm is disarmed"),),

@@ -118,7 +118,7 @@ def make_power_off_step(decision: ReplaceDecision) -> Step:
         action=ManualTask(commands),
         effects=Effect.POWERS_OFF_HOST,
         already_done=_check_powered_off(decision),
-        goal=Goal(_check_powered_off(decision), POWER_OFF_TIMEOUT),
+        goal=Goal(_check_powered_off(decision), POWER_OFF_TIMEOUT, needs_pod=False),
         skippable=False,
     )
 

@@ -387,7 +387,7 @@ def _make_remove_member_step(decision: ReplaceDecision) -> Step:
         make_gate=checks.build_name_gate(decision),
         prechecks=(checks.check_host_reachable(decision.remove.host),),
         already_done=checks.check_member_removed(decision),
-        goal=Goal(checks.check_removed_everywhere(decision), REMOVAL_VISIBLE_TIMEOUT),
+        goal=Goal(checks.check_removed_everywhere(decision), REMOVAL_VISIBLE_TIMEOUT, needs_pod=False),
         cancel_note="Once removed, it can only return as a new member.",
         changes=(StepChange(f"{decision.name} is removed from the member list", "cannot be undone"),),
         skippable=False,

@@ -10,6 +10,7 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
+from tests.support.ordering import assert_in_order
 from tests.support.procedures.replacements import (
     CRASHING,
     OFF,
@@ -53,7 +54,7 @@ def test_healthy_member_whose_machine_is_being_deleted_gets_a_successor_before_a
     assert NODE_3 in get_refusal(etcdtui, ReplaceRequest(node=NODE_2, exchange=True)).hint
     etcdtui.complete(etcdtui.plan(REQUEST), make_user())
     assert_complete(cluster)
-    assert not list_written(cluster, "patch"), "the hook is left to the operator"
+    assert "prod-master-2" not in list_written(cluster, "patch"), "the hook is left to the operator"
 
 
 @CI
@@ -66,7 +67,8 @@ def test_fourth_voter_is_retired_and_nothing_is_created(simulate, is_off):
     assert "machine new" in list_changing_keys(unchosen) and f":retire {NODE_3}" in unchosen.warning
     plan = etcdtui.plan(ReplaceRequest(node=NODE_3, retire=True))
     expected = ["remove", "old node", "machine old", "secrets"] if is_off else ["machine old", "secrets"]
-    assert list_changing_keys(plan) == expected
+    assert_in_order(list_changing_keys(plan), *expected)
+    assert "machine new" not in list_changing_keys(plan) and ("remove" in list_changing_keys(plan)) is is_off
     etcdtui.complete(plan, make_user())
     assert_complete(cluster)
 

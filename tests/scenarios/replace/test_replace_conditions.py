@@ -111,7 +111,7 @@ def test_api_outage_during_the_rollout_after_the_removal_is_waited_out(simulate)
         cluster.api.is_unreachable = False
 
     user = make_user().at(
-        "redeploy", StepState.WAITING, lambda: etcdtui.runtime.start_thread("outage", interrupt_api)
+        "redeploy", StepState.DONE, lambda: etcdtui.runtime.start_thread("outage", interrupt_api)
     )
     assert etcdtui.resume(etcdtui.prepared, user).ending is Ending.DONE
 

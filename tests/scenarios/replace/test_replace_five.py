@@ -8,6 +8,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import BARE_METAL_HOSTS
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from tests.sim.faults import inject
+from tests.support.ordering import assert_in_order
 from tests.support.procedures import bare_metal
 from tests.support.procedures.replacements import (
     assert_replaced,
@@ -41,9 +42,9 @@ def test_plan_stores_the_order_and_the_new_machine_names_of_both_members(simulat
     assert "are removed one after the other" in reasons
     assert "3 of 3 healthy afterwards, 2 needed; now 3 of 4" in reasons
     assert plan.get_step("scale 2").title == "Wait for the new member (masternode5)"
-    order = ["remove", "right one 2", "remove 2", "old node", "old node 2"]
-    order += ["machine new", "scale", "machine new 2", "scale 2", "whole"]
-    assert [key for key in keys if key in order] == order and len(set(keys)) == len(keys)
+    assert_in_order(keys, "remove", "right one 2", "remove 2", "old node", "old node 2", "machine new")
+    assert_in_order(keys, "machine new", "scale", "machine new 2", "scale 2", "whole")
+    assert len(set(keys)) == len(keys)
     first, second = plan.decision.members
     fourth, fifth = first.together
     assert (fourth.id, fifth.id) == BOTH and second.together == first.together

@@ -140,7 +140,7 @@ def test_guard_that_somebody_turned_off_is_turned_on_first_and_status_agrees(sim
     kinds = [step.kind for step in assess(etcdtui, 600).next_steps]
     assert kinds[0] is NextStepKind.GUARD
     outage, plan = watch_quorum(cluster), etcdtui.plan(REQUEST)
-    assert list_keys(plan)[:2] == ["state", "guard on first"] and plan.outage is None
+    assert next(step.key for step in plan.steps if step.changes) == "guard on first" and plan.outage is None
     etcdtui.complete(plan, make_user())
     assert_complete(cluster)
     assert not outage

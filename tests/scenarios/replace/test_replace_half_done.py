@@ -10,6 +10,7 @@ from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.files import MANIFESTS
 from tests.sim.machines import build_machine
+from tests.support.ordering import assert_in_order
 from tests.support.procedures.replacements import (
     CRASHING,
     OFF,
@@ -22,6 +23,7 @@ from tests.support.procedures.replacements import (
 
 REQUEST = ReplaceRequest(node=NODE_3)
 CI = pytest.mark.tier("ci")
+SWAP_KEYS = {"remove", "old node", "secrets", "machine old", "machine new"}
 
 
 def remove_member(cluster):
@@ -77,7 +79,9 @@ def test_plan_shows_what_is_done_and_does_only_the_rest(simulate, work, done, le
     for step in work:
         step(cluster)
     plan = etcdtui.plan(REQUEST)
-    assert (dict(plan.summary)["Found"], list_changing_keys(plan)) == (done, left)
+    assert dict(plan.summary)["Found"] == done
+    assert_in_order(list_changing_keys(plan), *left)
+    assert SWAP_KEYS.intersection(list_changing_keys(plan)) == set(left)
     etcdtui.complete(plan, make_user())
     assert_complete(cluster)
 

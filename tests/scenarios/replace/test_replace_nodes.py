@@ -22,6 +22,7 @@ from tests.sim.program import INTERVALS
 from tests.sim.user import User
 from tests.support.clusters.api_facts import with_facts
 from tests.support.clusters.views import make_member
+from tests.support.ordering import assert_in_order
 from tests.support.procedures.replacements import (
     CRASHING,
     GONE,
@@ -78,7 +79,7 @@ def test_node_is_deleted_once_after_the_member_is_removed_and_before_its_secrets
     simulate, machines
 ):
     keys = list_keys(simulate(planned(GONE), machines=machines)[1].prepared)
-    assert keys[keys.index("remove") :][:3] == ["remove", "old node", "secrets"]
+    assert_in_order(keys, "remove", "old node", "secrets", "host")
     assert keys.count("old node") == 1
 
 

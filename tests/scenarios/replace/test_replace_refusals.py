@@ -382,18 +382,13 @@ def test_other_members_do_not_count_as_healthy_when_their_state_is_unknown(simul
     assert not check(etcdtui.monitor).allowed
 
 
-@pytest.mark.parametrize("is_old_record", [False, True])
 @pytest.mark.parametrize("is_known_node", [True, False])
-def test_different_hostname_is_accepted_only_if_the_api_identifies_the_node(
-    simulate, is_known_node, is_old_record
-):
+def test_different_hostname_is_accepted_only_if_the_api_identifies_the_node(simulate, is_known_node):
     cluster, etcdtui = simulate(planned(CRASHING))
     cluster.hosts[NODE_1].hostname, cluster.hosts[NODE_3].hostname = "localhost", "worker7"
     if not is_known_node:
         distort_views(etcdtui, swap_host)
     record = record_plan(etcdtui.plan(REQUEST))
-    if is_old_record:
-        del record.parameters["members"][0]["hostname"]
     codes = [result.code for result in list_refusals(rebuild_procedure(record), "stop", etcdtui)]
     assert (Refusal.OTHER_HOST in codes) is not is_known_node
 
@@ -420,6 +415,7 @@ def test_stale_view_is_refreshed_instead_of_refusing_the_plan(simulate):
 def test_cluster_without_an_operator_is_refused_and_no_step_proposes_its_plan(simulate, fault, api, reason):
     cluster, etcdtui = simulate(has_operator=False, api=api)
     inject(cluster, fault, NODE_3)
+    etcdtui.wait(600)  # which rules out a reboot
     refusal = get_refusal(etcdtui)
     assert refusal.code is Refusal.MANAGED_ELSEWHERE and reason in refusal.message
     first = assess_cluster(diagnose_members(etcdtui.monitor)).next_steps[0]

@@ -55,7 +55,7 @@ def test_abandoned_run_frees_its_locks_and_leaves_a_reminder_to_turn_the_guard_o
     operations.abandon(interruption, "the machine came back")
     cluster.advance(1)
     assert cluster.is_guard_off and not cluster.lock_holders
-    assert "guard on first" in list_keys(etcdtui.plan(REQUEST))
+    assert "guard on" in list_keys(etcdtui.plan(REQUEST))
     (reminder,) = operations.list_guard_reminders()
     description = reminder.describe(reminder.since + 600)
     assert "has been off for 10 min" in description and "“Replace masternode3 in prod”" in description

@@ -11,14 +11,12 @@ from functools import partial
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.procedures.backup import prune_plan, upload_plan
-from etcdtui.procedures.backup.downloads import fetch_plan
 from etcdtui.procedures.engine.conditions import evaluate_check
 from etcdtui.procedures.kinds import KINDS
-from etcdtui.procedures.replace import guard_reminder
 from tests.sim.checkpoints import Situation, record_checkpoints
 from tests.sim.user import User
 from tests.support.prechecks import recovery, repair, restore
+from tests.support.procedures.plan_variants import UNSIMULATED_PLANS
 from tests.support.procedures.precheck_scenarios import ALL_SCENARIOS
 from tests.support.procedures.step_checks import evaluate_step_checks
 from tests.support.source_calls import find_calls
@@ -96,18 +94,6 @@ def test_each_fault_blocks_its_step_and_each_precheck_alone_detects_one(simulate
 
 def list_scenarios(simulate, kind):
     return [scenario for scenario in ALL_SCENARIOS if scenario.make_plan_once(simulate).kind == kind]
-
-
-# These only work on local files and stores, or have no conditions. Their faults are in the unit tests.
-UNSIMULATED_PLANS = {
-    plan.kind: plan
-    for plan in (
-        fetch_plan.build("id", "prod", fetch_plan.FetchDecision("stamp", "nas", "a", "b", "c", False, "")),
-        upload_plan.build("id", "prod", upload_plan.UploadDecision("a", "stamp", ("nas",))),
-        prune_plan.build("id", "prod", prune_plan.PruneDecision(None)),
-        guard_reminder.build("id", "prod", guard_reminder.GuardDecision(None)),
-    )
-}
 
 
 @pytest.mark.tier("ci")

@@ -1,6 +1,5 @@
 """A container exits while a step waits for its pod or its member."""
 
-from fnmatch import fnmatchcase
 from functools import partial
 
 import pytest
@@ -28,17 +27,6 @@ CI = pytest.mark.tier("ci")
 LINE = "/bin/sh: line 9: uuidgen: command not found"
 
 
-# The steps whose goal is not that a pod starts, or that a member votes. Every other one must watch the pods.
-OTHER_GOALS = (
-    *("stop*", "aside*", "data *", "manifest *", "manifests", "file *", "move*", "lead *", "kubelet *"),
-    *("begin", "fresh", "caches", "label", "safe", "restore", "api address", "asking", "network", "verify"),
-    *("backup", "guard holds", "remove", "add", "host", "registers", "node", "machine gone", "power off"),
-    *("switch off", "detach", "delete host", "available", "link", "node ref", "drained", "server off"),
-    *("clock", "room", "down", "compact*", "disarm", "machines"),
-    "ovn workers",  # these are no static pods, and have their own test
-)
-
-
 def crash_api_servers(cluster):
     for host in cluster.hosts.values():
         host.api_fault = "crash"
@@ -59,7 +47,7 @@ def test_every_wait_for_a_pod_or_a_member_shows_the_last_line_of_an_exit(simulat
     context = RunContext(etcdtui.monitor, history := RunHistory())
     for step in plan.steps:
         history.get_step(step.key).reached_at = cluster.now
-        if step.goal and not any(fnmatchcase(step.key, pattern) for pattern in OTHER_GOALS):
+        if step.goal and step.goal.needs_pod:
             check = step.goal.check
             if step.key == "returned members":  # no host has come back, so its own check passes
                 check = PodWatch(lambda context: CheckResult(False, ""), check.watched)

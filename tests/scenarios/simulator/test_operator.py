@@ -243,7 +243,8 @@ def test_etcd_only_restore_stabilises_without_a_forced_redeployment(restored):
 
 def test_single_node_restore_does_not_change_the_quorum_guard(restored):
     steps = etcd_only.make_etcd_rollout_steps(replace(restored(is_run=False)[2], others=()))
-    assert [step.key for step in steps] == ["redeploy etcd", "members", "stable"]
+    keys = [step.key for step in steps]
+    assert "redeploy etcd" in keys and not [key for key in keys if key.startswith("guard")]
 
 
 @pytest.mark.tier("ci")

@@ -134,7 +134,7 @@ class HostProvision:
             "available",
             f"Wait until {self.new.name} is {'available' if self.new.bmc_address else 'registered'}",
             "A machine that is created any earlier fails.",
-            Goal(self._check_ready_for_machine, INSPECTION_TIMEOUT, alternatives=advice),
+            Goal(self._check_ready_for_machine, INSPECTION_TIMEOUT, alternatives=advice, needs_pod=False),
         )
         step = self._make_machine_step()
         yield step if self.new.manifest else self._add_gate(step)
@@ -271,7 +271,7 @@ class HostProvision:
         return replace(
             step,
             title="Wait for the installation",
-            goal=Goal(check_installed, timeout, alternatives=advice),
+            goal=Goal(check_installed, timeout, alternatives=advice, needs_pod=False),
         )
 
     # -- the Node
@@ -296,7 +296,7 @@ class HostProvision:
             ),
             StepChange(f"the host {new.name} has the node's address"),
             Effect.CHANGES_NEW_SERVER,
-            Goal(self._check_has_address, LINK_TIMEOUT, alternatives=advice),
+            Goal(self._check_has_address, LINK_TIMEOUT, alternatives=advice, needs_pod=False),
             list_write_permissions("patch", f"{HARDWARE_DATA_PATH}/{new.name}"),
         )
 
@@ -320,6 +320,7 @@ class HostProvision:
                 self._check_running,
                 LINK_TIMEOUT,
                 alternatives=Advice("Read why:", ShellCommand(MACHINE_LOG_COMMAND)),
+                needs_pod=False,
             ),
         )
         return replace(step, skippable=True)

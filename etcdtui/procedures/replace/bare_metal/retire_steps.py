@@ -138,7 +138,7 @@ class HostRetirement:
     def _list_steps(self) -> Iterator[Step]:
         old = self.old
         if old.uid and self.is_exchanged:
-            goal = Goal(self._check_drained, DELETION_TIMEOUT)
+            goal = Goal(self._check_drained, DELETION_TIMEOUT, needs_pod=False)
             yield make_wait_step(
                 "drained", "Wait until the old node is drained", "Its pods move to other nodes.", goal
             )
@@ -155,7 +155,7 @@ class HostRetirement:
                 gate=Gate() if old.uid and (old.was_on or not old.is_switchable) else self._build_off_gate(),
                 make_gate=self._ask_if_off,
                 skip_if=self._check_known_off,
-                goal=Goal(self._check_silent, BMC_TIMEOUT),
+                goal=Goal(self._check_silent, BMC_TIMEOUT, needs_pod=False),
                 changes=(),
             )
 
@@ -276,6 +276,7 @@ class HostRetirement:
                 self._check_switched_off,
                 BMC_TIMEOUT,
                 alternatives="Skip this step to switch it off yourself.",
+                needs_pod=False,
             ),
         )
         gate = Gate() if self.is_exchanged or not self.old.is_switchable else self._build_delete_gate()
@@ -325,6 +326,7 @@ class HostRetirement:
                 self._check_detached,
                 BMC_TIMEOUT,
                 alternatives="If you skip this step, the deletion is slower.",
+                needs_pod=False,
             ),
         )
         return replace(
@@ -367,6 +369,7 @@ class HostRetirement:
                 alternatives=Advice(
                     "Check that Metal3 is running:", ShellCommand(f"oc get pods -n {NAMESPACE}")
                 ),
+                needs_pod=False,
             ),
             list_write_permissions("patch", self._path),
         )
@@ -425,7 +428,7 @@ def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mappin
         Write("delete", paths[0]),
         StepChange(f"the machine {names} is deleted", "cannot be undone"),
         Effect.DELETES_EMPTY_MACHINE,
-        Goal(check_gone, DELETION_TIMEOUT, alternatives=advice),
+        Goal(check_gone, DELETION_TIMEOUT, alternatives=advice, needs_pod=False),
         (
             *list_write_permissions("delete", *paths),
             *list_write_permissions("patch", *(f"{path}/status" for path in paths)),

@@ -203,7 +203,7 @@ def _make_fresh_backup_step(*, is_possible: bool, is_forced: bool) -> Step:
         action=ManualTask((ManualCommand(command, "this machine"),)),
         already_done=_check_any_fresh_backup,
         may_need_no_input=True,
-        goal=Goal(_check_backup_taken(advice), REMINDER_INTERVAL),
+        goal=Goal(_check_backup_taken(advice), REMINDER_INTERVAL, needs_pod=False),
     )
 
 

@@ -67,7 +67,7 @@ def make_hold_step() -> Step:
         title="Verify that the quorum guard holds",
         explanation="It stays on, so that the operator restarts no voter before the new host is there.",
         action=LocalWork(do_nothing),
-        goal=Goal(_check_guard_holds, _WAIT_TIMEOUT),
+        goal=Goal(_check_guard_holds, _WAIT_TIMEOUT, needs_pod=False),
         changes=(),
         skippable=False,
     )

@@ -78,7 +78,10 @@ def make_new_host_step(decision: ReplaceDecision) -> Step:
         phase=_choose_phase(decision),
         action=LocalWork(do_nothing),
         goal=Goal(
-            _check_csr_pending_or_node_ready(decision), MACHINE_BOOT_TIMEOUT, alternatives=alternatives
+            _check_csr_pending_or_node_ready(decision),
+            MACHINE_BOOT_TIMEOUT,
+            alternatives=alternatives,
+            needs_pod=False,
         ),
         changes=(),
     )
@@ -103,7 +106,7 @@ def _make_wait_step(key: str, title: str, explanation: str, verify: Check) -> St
         title=title,
         explanation=explanation,
         action=LocalWork(do_nothing),
-        goal=Goal(verify, NODE_JOIN_TIMEOUT),
+        goal=Goal(verify, NODE_JOIN_TIMEOUT, needs_pod=False),
         changes=(),
     )
 

@@ -119,6 +119,7 @@ def make_machine_gone_step(decision: ReplaceDecision) -> Step:
             machine_checks.check_gone(decision),
             MACHINE_DELETION_TIMEOUT,
             alternatives="A disruption budget or another cordoned control plane node can delay the drain.",
+            needs_pod=False,
         ),
         changes=(),
     )

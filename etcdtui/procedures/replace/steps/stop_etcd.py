@@ -111,7 +111,7 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             ),
             prechecks=(_check_no_manifest_copy(decision),),
             already_done=_check_etcd_stopped(decision),
-            goal=Goal(_check_etcd_stopped(decision), STOP_TIMEOUT),
+            goal=Goal(_check_etcd_stopped(decision), STOP_TIMEOUT, needs_pod=False),
             skippable=False,
         ),
         Step(
@@ -128,7 +128,7 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             host=host,
             prechecks=(_check_etcd_stopped(decision), _check_same_filesystem(decision)),
             already_done=_check_data_moved(decision),
-            goal=Goal(_check_data_moved(decision)),
+            goal=Goal(_check_data_moved(decision), needs_pod=False),
             skippable=False,
         ),
     )

@@ -24,7 +24,7 @@ def make_check_address_step(decision: RestoreTargets) -> Step:
         title="Check the API's address",
         explanation="Kubelets and users reach the API through a load balancer or a virtual IP address.",
         host=decision.recovery.host,
-        goal=Goal(_check_addresses(decision), 2 * FAILOVER_SECONDS),
+        goal=Goal(_check_addresses(decision), 2 * FAILOVER_SECONDS, needs_pod=False),
         estimate=5.0,
     )
 

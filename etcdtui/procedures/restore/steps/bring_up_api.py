@@ -169,6 +169,7 @@ def _make_kubelet_restart_step(node: ControlPlaneNode) -> Step:
             alternatives=Advice(
                 f"Skip this, or read its log on {node.host}:", ShellCommand(f"sudo journalctl -u {unit}")
             ),
+            needs_pod=False,
         ),
         estimate=15.0,
         changes=(

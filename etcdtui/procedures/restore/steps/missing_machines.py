@@ -42,7 +42,7 @@ def make_machines_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         key="machines",
         title="Check the hosts' Machines",
         explanation="Where Machines are used, the operator adds no member on a host without one.",
-        goal=Goal(_check_machines_exist(decision), MACHINE_TIMEOUT),
+        goal=Goal(_check_machines_exist(decision), MACHINE_TIMEOUT, needs_pod=False),
         estimate=1.0,
     )
     return (step,) if decision.reachable_others else ()

@@ -62,6 +62,7 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
             MANIFEST_CHECK_TIMEOUT,
             alternatives=f"Copy what is missing on {host} to {manifests_directory}, from its newest revision "
             f"in {recovery.layout.resolve(recovery.layout.resources)}.",
+            needs_pod=False,
         ),
         estimate=5.0,
         changes=(

@@ -51,6 +51,7 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
                 NODE_READY_TIMEOUT,
                 usual_seconds=USUAL_READY_SECONDS,
                 alternatives=Advice("Keep waiting, or skip this and check with oc.", _NOT_READY_ADVICE),
+                needs_pod=False,
             ),
             estimate=60.0,
         ),

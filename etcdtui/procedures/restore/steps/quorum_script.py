@@ -93,6 +93,7 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
             check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME),
             timeout=1.0,
             polls=PollScope.NOTHING,
+            needs_pod=False,
         ),
         polls=PollScope.MEMBERS,
         already_done=check_restored_etcd_started(decision),

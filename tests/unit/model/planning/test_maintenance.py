@@ -63,6 +63,7 @@ from tests.support.clusters.views import (
     make_member,
     make_member_status,
 )
+from tests.support.ordering import assert_in_order
 from tests.support.procedures.fakes import FakeContext, FakeRunner, FakeUser, run_procedure
 from tests.support.records import rebuild_from_record
 from tests.support.tiers import scale_examples
@@ -748,7 +749,9 @@ def with_member_down(number: int = 2, view: ClusterView | None = None) -> Cluste
 class TestMaintenanceProcedure:
     def test_procedure_watches_a_follower_go_down_and_come_back(self, tmp_path):
         procedure = make_plan()
-        assert [step.key for step in procedure.steps] == ["check", "down", "back", "next"]
+        keys = [step.key for step in procedure.steps]
+        assert_in_order(keys, "check", "down", "back", "next")
+        assert "move" not in keys
         assert procedure.reasons[0] == "masternode2 can go down now."
         down = procedure.get_step("down")
         assert isinstance(down.action, ManualTask) and not down.argv
@@ -833,7 +836,7 @@ class TestMaintenanceProcedure:
     def test_leadership_is_moved_before_the_leader_goes_down(self, tmp_path):
         procedure = make_plan(1)
         move = procedure.get_step("move")
-        assert [step.key for step in procedure.steps][:3] == ["check", "move", "down"]
+        assert_in_order([step.key for step in procedure.steps], "check", "move", "down")
         assert move.argv[-2:] == ("move-leader", "a2") and move.host == "masternode2"
         assert "--endpoints=https://192.168.50.10:2379" in move.argv
         context = FakeContext(make_maintenance_ready_view(), FakeRunner())

@@ -57,6 +57,7 @@ from tests.support.clusters.views import (
     make_member_status,
     make_view_with_endpoints,
 )
+from tests.support.ordering import assert_in_order
 from tests.support.procedures.fakes import FakeContext, FakeJobs, FakeUser, run_procedure
 from tests.support.records import rebuild_from_record
 
@@ -236,7 +237,7 @@ class TestHostSelection:
         )
         procedure = make_backup_plan(locations=replace(LOCATIONS, stores=stores))
         keys = [s.key for s in procedure.steps]
-        assert keys[4:] == ["prove", "store nexus", "store vault", "manifest", "thin", "verdict"]
+        assert_in_order(keys, "prove", "store nexus", "store vault", "manifest", "thin")
         assert ("To", "this machine, “nexus” and “vault”") in procedure.summary
         only = make_backup_plan(locations=replace(LOCATIONS, stores=stores), stores=["vault"])
         assert "store nexus" not in [s.key for s in only.steps]

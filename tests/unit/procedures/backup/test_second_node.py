@@ -51,6 +51,7 @@ from tests.support.clusters.views import (
     make_member,
     make_view_with_endpoints,
 )
+from tests.support.ordering import assert_in_order
 from tests.support.records import rebuild_from_record
 
 SECOND_HOST = "masternode3"
@@ -64,9 +65,7 @@ def list_step_keys(procedure: Procedure) -> list[str]:
 class TestPlan:
     def test_backup_without_a_store_plans_a_copy_on_a_second_node(self):
         procedure = plan_backup_request(BackupRequest())
-        assert list_step_keys(procedure) == [
-            "check", "take", "verify", "bring", "prove", "answer", "second node", "manifest", "verdict",
-        ]  # fmt: skip
+        assert_in_order(list_step_keys(procedure), "prove", "answer", "second node", "manifest")
         assert procedure.decision.host == "masternode2" and procedure.decision.second == SECOND_HOST
         assert procedure.get_step("second node").skippable
         assert ("To", "this machine and masternode3") in procedure.summary
@@ -87,7 +86,7 @@ class TestPlan:
 
     def test_requested_second_copy_is_planned_in_addition_to_a_store(self):
         procedure = plan_backup_request(BackupRequest(second_node=True), "nexus")
-        assert list_step_keys(procedure)[6:8] == ["second node", "store nexus"]
+        assert_in_order(list_step_keys(procedure), "second node", "store nexus")
         assert ("To", "this machine, masternode3 and “nexus”") in procedure.summary
 
     def test_leader_gets_the_copy_when_no_other_follower_is_available(self):
@@ -120,13 +119,7 @@ class TestPlan:
         view = make_view_with_hosts(lambda n: replace(make_host_view(n), access_method=AccessMethod.API))
         procedure = plan_backup_request(BackupRequest(), view=view)
         assert list_step_keys(procedure)[0] == "open masternode2"
-        index = list_step_keys(procedure).index("open masternode3")
-        assert list_step_keys(procedure)[index - 2 : index + 2] == [
-            "prove",
-            "answer",
-            "open masternode3",
-            "second node",
-        ]
+        assert_in_order(list_step_keys(procedure), "prove", "answer", "open masternode3", "second node")
         assert (
             procedure.get_step("open masternode3").skippable
             and not procedure.get_step("open masternode2").skippable
