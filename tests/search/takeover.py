@@ -43,7 +43,7 @@ MOMENTS = ("before", "during", "after")  # the step's action
 OUTCOMES = ("taken over", "not begun", "lost the only backup", "not needed", "failed")
 
 
-class _UnluckyAttendant(Attendant):
+class UnluckyAttendant(Attendant):
     def __init__(self, world, run, index, moment):
         super().__init__(world, run)
         self._index, self._moment = index, moment
@@ -77,7 +77,7 @@ def _play(world, start, index, moment):
     cluster, run = world.cluster, world.plan(STARTS[start].arrange(world)())
     first, plan, change_count = world.etcdtui, run.procedure, len(cluster.changes)
     world.open_run = OpenRun(world, run)
-    _UnluckyAttendant(world, run, index, moment).attend_until_lost()
+    UnluckyAttendant(world, run, index, moment).attend_until_lost()
     if not cluster.lock_holders:
         assert len(cluster.changes) == change_count, "it made changes without a lock"
         return "not begun"
@@ -152,7 +152,7 @@ def _try(trials, item):
         return "failed"
 
 
-def _count_steps(trials, case):
+def count_steps(trials, case):
     return trials.count_steps(parse_case(case))
 
 
@@ -166,7 +166,7 @@ def main():
     options = parser.parse_args()
     speed_up_process()
     with make_work_directory() as directory:
-        counts = [count for count, _ in run_in_workers(_count_steps, options.cases, directory, 1)]
+        counts = [count for count, _ in run_in_workers(count_steps, options.cases, directory, 1)]
         assert all(counts), "a plan was refused"
         steps = [(case, i) for case, count in zip(options.cases, counts, strict=True) for i in range(count)]
         items = [(*step, moment) for step in steps for moment in MOMENTS][:: options.every]
