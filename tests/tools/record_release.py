@@ -20,7 +20,6 @@ from etcdtui.monitoring.gather.view_migration import FORMAT
 from etcdtui.procedures.journal.writer import Journal
 from tests.live.lab_monitor import monitor_lab
 from tests.live.labs import Lab
-from tests.live.releases.test_released_program import run_released_program
 from tests.search.case import parse_case
 from tests.search.starts import STARTS
 from tests.search.trial import Trials
@@ -29,7 +28,7 @@ from tests.support.clusters.filled_views import describe_stored_types
 from tests.support.labs.command_line import run_etcdtui
 from tests.support.labs.restore_runs import run_lab_etcdctl
 from tests.support.records import RELEASED
-from tests.support.releases import ROOT
+from tests.support.releases import ROOT, run_driver
 from tests.support.waiting import poll_until
 from tests.unit.gather.test_view_migration import DATA, VIEW_FILE, conclude, load_saved_cluster
 
@@ -69,8 +68,7 @@ def remove_host_details(view_text):
 class LabRecorder:
     def __init__(self, monitor, home):
         self.monitor, self.lab, self._home = monitor, monitor.lab, home
-        self._state, self._program = home / "etcdtui", home / __version__
-        self._program.symlink_to(ROOT)
+        self._state = home / "etcdtui"
 
     def save_view(self, name, cause=None):
         """Gather until the archive shows the cause."""
@@ -89,11 +87,11 @@ class LabRecorder:
         text = remove_machine_details(read_archive(archive)[str(VIEW_FILE)], self._home)
         (VIEWS / f"{name}.json.gz").write_bytes(gzip.compress(remove_host_details(text).encode(), mtime=0))
 
-    def run(self, *arguments, until=("", "")):
-        return run_released_program(self._program, self.monitor, self._state, *arguments, until=until)
+    def run(self, *arguments, kill_after=""):
+        return run_driver(ROOT, self.lab.config, self._state, *arguments, kill_after=kill_after)
 
     def save_killed_run(self, *arguments, after_step):
-        assert self.run(*arguments, until=(after_step, "done")).get("step") == after_step
+        assert self.run(*arguments, kill_after=after_step).get("step") == after_step
         run = Journal(self._state / "journal").list_runs()[0]
         lock = self.lab.directory / "nodes/masternode1/var/tmp/etcdtui/lock"
         for source, suffix in ((run.path, "jsonl"), (lock, "lock")):
