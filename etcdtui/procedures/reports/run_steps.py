@@ -126,7 +126,10 @@ def _list_planned_steps(run: RunRecord) -> list[Step]:
     procedure = _try_to_rebuild(run)
     rebuilt_steps = procedure.steps if procedure else ()
     phases = {step.key: step.phase for step in rebuilt_steps}
-    steps = [Step(step.key, step.title, "", phase=phases.get(step.key, "")) for step in run.steps]
+    steps, phase = [], ""
+    for recorded in run.steps:
+        phase = phases.get(recorded.key, phase)  # one that the rebuilt plan lacks must not split a phase
+        steps.append(Step(recorded.key, recorded.title, "", phase=phase))
     # A record can have entries for a step that its header does not list.
     reached_keys = {entry.step for entry in run.entries}
     position = 0
