@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from etcdtui.model.backups.file_names import make_safe_name
 
 API_PORT = 6443
-LEGACY_DEFAULT_NAME = "cluster"  # earlier versions used this name whenever they found no API server
+FALLBACK_NAME = "cluster"  # of a cluster whose API server and context are unknown
 UNIDENTIFIED = "?"  # used as the name if the login does not identify the cluster
 
 

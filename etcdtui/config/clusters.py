@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import os
+import re
 import tomllib
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
-from etcdtui.config.cluster_names import LEGACY_DEFAULT_NAME, UNIDENTIFIED, derive_cluster_name, qualify_name
+from etcdtui.config.cluster_names import FALLBACK_NAME, UNIDENTIFIED, derive_cluster_name, qualify_name
 from etcdtui.config.kube_contexts import (
-    find_released_name,
     find_server,
+    find_unqualified_name,
     list_former_names,
 )
 from etcdtui.config.kubeconfig import list_kubeconfig_files
@@ -28,8 +29,10 @@ SSH_PORT = 22
 TRANSPORTS = ("ssh", "api")
 COLOURS = ("red", "orange", "yellow", "green", "blue", "purple", "grey")
 _DERIVED_FIELDS = frozenset(
-    {"name", "discover", "former_names", "api_cluster", "released_name", "flags_name", "other_directories"}
+    {"name", "discover", "former_names", "api_cluster", "unqualified_name", "flags_name", "other_directories"}
 )
+# tomllib's time and memory grow with the square of the number of parts in a key.
+_DEEP_KEY_PATTERN = re.compile(r"""(?:\.[ \t]*+(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+){64}""")
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,10 +69,10 @@ class ClusterConfig:
     ``api_cluster`` is the cluster that the API login reaches, if known. Hosts that were saved for a different
     one are not loaded.
 
-    The remaining fields are only set for a cluster that is selected by flags. ``released_name`` is the name
-    that earlier versions derived from these flags. If the cluster also has an entry in clusters.toml,
-    ``flags_name`` is the name that the flags alone would give it. ``other_directories`` hold the local
-    backups that were taken when the cluster was selected in another way.
+    The remaining fields are only set for a cluster that is selected by flags. ``unqualified_name`` is the
+    host or context that they name, without a digest, which stored records may have as their cluster. If the
+    cluster also has an entry in clusters.toml, ``flags_name`` is the name that the flags alone would give it.
+    ``other_directories`` hold the local backups that were taken when the cluster was selected in another way.
     """
 
     name: str
@@ -87,7 +90,7 @@ class ClusterConfig:
     stores: tuple[StoreConfig, ...] = ()
     former_names: tuple[str, ...] = ()
     api_cluster: str = ""
-    released_name: str = ""
+    unqualified_name: str = ""
     flags_name: str = ""
     other_directories: tuple[Path, ...] = ()
 
@@ -99,7 +102,7 @@ class ClusterConfig:
     @property
     def given_host(self) -> ConfiguredHost | None:
         """The host that was given to --ssh, which is known only by its address."""
-        return self.hosts[0] if self.hosts and self.released_name else None
+        return self.hosts[0] if self.hosts and self.unqualified_name else None
 
     @property
     def is_named_after_address(self) -> bool:
@@ -165,20 +168,20 @@ def make_config_from_kubeconfig(kubeconfig: str | None, context: str | None, **c
     The cluster is named after its API server, because the context of every OpenShift cluster is called admin.
     """
     selected_context, server = find_server(kubeconfig, context)
-    released_name = find_released_name(kubeconfig, context)
+    unqualified_name = find_unqualified_name(kubeconfig, context)
     backups = BackupsConfig()
     if server.host:
         name = derive_cluster_name(server)
-        if released_name != name and released_name in (context, LEGACY_DEFAULT_NAME):
-            # With these flags, --keep never applied to the directory of that name, which holds backups that
-            # were taken with other flags. Use a separate directory so that it still does not.
+        if unqualified_name != name and unqualified_name in (context, FALLBACK_NAME):
+            # The directory of that name holds backups that were taken with other flags, which --keep with
+            # these flags must not remove.
             backups = BackupsConfig(_get_separate_backup_directory(name))
         # Pin the context, or `oc config use-context` would switch clusters under this name.
         context = selected_context
     else:
         # The server is unknown, so the context and the kubeconfig files have to identify the cluster.
         real_paths = [os.path.realpath(file) for file in list_kubeconfig_files(kubeconfig)]
-        name = qualify_name(selected_context or LEGACY_DEFAULT_NAME, selected_context, *real_paths)
+        name = qualify_name(selected_context or FALLBACK_NAME, selected_context, *real_paths)
     cluster = ClusterConfig(
         name,
         discover=True,
@@ -189,7 +192,7 @@ def make_config_from_kubeconfig(kubeconfig: str | None, context: str | None, **c
             former for former in list_former_names(server, selected_context) if former != name
         ),
         api_cluster=name if server.identifies_cluster else UNIDENTIFIED,
-        released_name=released_name,
+        unqualified_name=unqualified_name,
         backups=backups,
     )
     return Config((replace(cluster, **changes),))
@@ -199,7 +202,12 @@ def load_config(path: Path) -> Config:
     """Read a clusters.toml. Raises ConfigError."""
     try:
         text = read_text(path)
+        if _DEEP_KEY_PATTERN.search(text):
+            raise _make_nesting_error(path)
         raw = tomllib.loads(text)
+        reject_nul_characters(raw, path)
+    except RecursionError:
+        raise _make_nesting_error(path) from None
     except FileNotFoundError as exc:
         raise ConfigError(
             f"There is no configuration file {path}.", "Specify one with --config, or a host with --ssh."
@@ -221,13 +229,16 @@ def load_config(path: Path) -> Config:
         raise ConfigError(
             f"{path} contains a number with thousands of digits.", "Remove it. No key needs such a value."
         ) from exc
-    reject_nul_characters(raw, path)
     ConfigTable(raw, path, "the file").reject_unknown_keys({"clusters"})
     tables = raw.get("clusters")
     if not isinstance(tables, dict) or not tables:
         raise ConfigError(f"{path} defines no cluster.", "It needs at least one [clusters.NAME] table.")
     configured = [_parse_cluster(name, values, path) for name, values in tables.items()]
     return Config(tuple(_resolve_backup_directory_clash(cluster, configured) for cluster in configured), path)
+
+
+def _make_nesting_error(path: Path) -> ConfigError:
+    return ConfigError(f"{path} is nested too deeply.", "Remove the key or value with dozens of levels.")
 
 
 def _resolve_backup_directory_clash(cluster: ClusterConfig, configured: list[ClusterConfig]) -> ClusterConfig:
@@ -249,7 +260,9 @@ def make_config_from_ssh(target: str, **changes: Any) -> Config:
     host = parse_ssh_target(target, f"--ssh {target!r}", Layout())
     name = name_after_host(host)
     former_names = () if name == host.name else (host.name,)
-    cluster = ClusterConfig(name, (host,), discover=True, former_names=former_names, released_name=host.name)
+    cluster = ClusterConfig(
+        name, (host,), discover=True, former_names=former_names, unqualified_name=host.name
+    )
     return Config((replace(cluster, **changes),))
 
 

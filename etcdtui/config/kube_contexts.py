@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from etcdtui.config.cluster_names import LEGACY_DEFAULT_NAME, KubeconfigServer, derive_cluster_name
+from etcdtui.config.cluster_names import FALLBACK_NAME, KubeconfigServer, derive_cluster_name
 from etcdtui.config.kubeconfig import KubeconfigEntry, list_kubeconfig_files, read_kubeconfig
 from etcdtui.config.text_files import MAX_KUBECONFIG_BYTES, read_bytes
 from etcdtui.errors import ConfigError
@@ -55,9 +55,9 @@ def find_server(kubeconfig: str | None, context: str | None) -> tuple[str, Kubec
 
 
 def list_former_names(server: KubeconfigServer, context: str) -> tuple[str, ...]:
-    """Return the names that earlier versions may have used for this cluster, and for other clusters too.
+    """Return the names under which this cluster's stored records may be mixed with those of other clusters.
 
-    They used the server's host, or else the context through which the cluster was opened.
+    These are the server's host, the contexts that lead to it, and the fallback.
     """
     contexts = [context]
     if server.host:
@@ -69,15 +69,15 @@ def list_former_names(server: KubeconfigServer, context: str) -> tuple[str, ...]
                 if derive_cluster_name(default_server) == derive_cluster_name(server)
             ]
     host = urlsplit(server.url).hostname or ""
-    names = [host.removeprefix("api."), *contexts, LEGACY_DEFAULT_NAME]
+    names = [host.removeprefix("api."), *contexts, FALLBACK_NAME]
     return tuple(dict.fromkeys(name for name in names if name))
 
 
-def find_released_name(kubeconfig: str | None, context: str | None) -> str:
-    """Return the name that earlier versions, which read only the first file, derived from these flags."""
+def find_unqualified_name(kubeconfig: str | None, context: str | None) -> str:
+    """Return the server's host in the first file alone, or else the context. Stored records may have it."""
     _, server = find_server(list_kubeconfig_files(kubeconfig)[0], context)
     host = urlsplit(server.url).hostname or ""
-    return host.removeprefix("api.") or context or LEGACY_DEFAULT_NAME
+    return host.removeprefix("api.") or context or FALLBACK_NAME
 
 
 def _parse_server(name: str, entry: KubeconfigEntry) -> KubeconfigServer:

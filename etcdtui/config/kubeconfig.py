@@ -21,6 +21,9 @@ CHECK_HINT = Advice("Check the kubeconfig with:", ShellCommand("kubectl config v
 
 _PATH_KEYS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
 _BOOLEAN_KEYS = ("insecure-skip-tls-verify", "disable-compression")
+_BOOLEANS = dict.fromkeys(("y", "yes", "true", "on"), True) | dict.fromkeys(
+    ("n", "no", "false", "off"), False
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +62,10 @@ def read_kubeconfig(files: Sequence[str]) -> Kubeconfig:
         if not isinstance(document, dict):
             raise _make_structure_error(file, "it does not have the structure of a kubeconfig")
         merged.files.append(file)
-        merged.current_context = merged.current_context or str(document.get("current-context") or "")
+        current_context = document.get("current-context") or ""
+        if not isinstance(current_context, str):
+            raise _make_structure_error(file, "its current-context is not a name")
+        merged.current_context = merged.current_context or current_context
         for kind, entries in (
             ("cluster", merged.clusters),
             ("user", merged.users),
@@ -83,6 +89,11 @@ def uses_token(kubeconfig: str | None, context: str | None) -> bool:
     keys = _list_user_keys(kubeconfig, context)
     has_certificate = bool(keys & {"client-certificate", "client-certificate-data"})
     return bool(keys & {"token", "tokenFile", "exec"}) and not has_certificate
+
+
+def parse_boolean(value: object) -> bool | None:
+    """Return the meaning of a kubeconfig's value, which is read as text, or None if it is no boolean."""
+    return _BOOLEANS.get(str(value).lower())
 
 
 def _list_user_keys(kubeconfig: str | None, context: str | None) -> set[str]:
@@ -118,10 +129,13 @@ def _read_document(file: str) -> Any:
 def _parse_document(file: str, text: str) -> Any:
     import yaml  # slow, and not needed without a kubeconfig
 
-    from etcdtui.config.go_yaml import parse_first_document
+    from etcdtui.config.kubeconfig_yaml import parse_first_document
+    from etcdtui.openshift.yaml_loader import YamlLimitExceeded
 
     try:
         return parse_first_document(text)
+    except YamlLimitExceeded as exc:
+        raise _make_structure_error(file, str(exc)) from None
     except yaml.MarkedYAMLError as exc:
         # A long string that the parser quotes may be a token.
         problem = re.sub(r"'[^' ]{16,}'", "…", exc.problem or "it cannot be read")
@@ -131,8 +145,6 @@ def _parse_document(file: str, text: str) -> Any:
         problem = "it contains control characters"
     except ValueError:
         problem = "a value that is tagged as binary is not text in base64"
-    except RecursionError:
-        problem = "it is nested too deeply"
     artifact = describe_paste_artifact(text)
     if not artifact and re.search(r"(?m)^ *\t", text) and not text.lstrip().startswith("{"):
         artifact = "Indent it with spaces instead of tabs."
@@ -143,8 +155,6 @@ def _parse_document(file: str, text: str) -> Any:
 
 
 def _parse_entry(file: str, kind: str, item: dict[str, Any]) -> KubeconfigEntry:
-    from etcdtui.config.go_yaml import resolve_types
-
     subject = f"the {kind} {sanitize(str(item.get('name') or ''), 100)!r}"
     raw_values = item.get(kind) or {}
     if not isinstance(raw_values, dict):
@@ -154,9 +164,9 @@ def _parse_entry(file: str, kind: str, item: dict[str, Any]) -> KubeconfigEntry:
     for key in values.keys() & _PATH_KEYS:
         values[key] = os.path.join(os.path.dirname(os.path.abspath(file)), str(values[key]))
     for key in values.keys() & _BOOLEAN_KEYS:
-        values[key] = resolve_types(values[key])
-        if not isinstance(values[key], bool):  # any text, even "false", would turn verification off
-            raise _make_structure_error(file, f"{key} of {subject} must be true or false, without quotes")
+        values[key] = parse_boolean(values[key])
+        if values[key] is None:  # any text, even "false", would turn verification off
+            raise _make_structure_error(file, f"{key} of {subject} must be true or false")
     return KubeconfigEntry(file, values)
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from etcdtui.config import clusters
 from etcdtui.config.cluster_names import (
-    LEGACY_DEFAULT_NAME,
+    FALLBACK_NAME,
     KubeconfigServer,
     derive_cluster_name,
     qualify_name,
@@ -221,14 +221,14 @@ def _add_former_names(
 ) -> ClusterConfig:
     """Add former names, except those of other clusters in clusters.toml, whose records belong to them.
 
-    Such a name is still added if earlier versions derived it from these flags.
+    Such a name is still added if it is the unqualified name of these flags.
     """
     reserved_names = {
         "",
         config.name,
-        *(other.name for other in configured if other.name != config.released_name),
+        *(other.name for other in configured if other.name != config.unqualified_name),
     }
-    candidates = dict.fromkeys((*config.former_names, *names, config.released_name, LEGACY_DEFAULT_NAME))
+    candidates = dict.fromkeys((*config.former_names, *names, config.unqualified_name, FALLBACK_NAME))
     return replace(config, former_names=tuple(name for name in candidates if name not in reserved_names))
 
 

@@ -1,4 +1,7 @@
-"""Typed access to a table of clusters.toml. Errors name the file, the table, the key and what is expected."""
+"""Typed access to a table of clusters.toml. Errors name the file, the table, the key and what is expected.
+
+msgspec is not used, because its errors neither name the file nor suggest the key that was meant.
+"""
 
 from __future__ import annotations
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import codecs
 import errno
+import json
 import os
 import stat
 from pathlib import Path
@@ -12,12 +12,6 @@ MAX_FILE_BYTES = 4 * 1024 * 1024
 """A larger file was probably specified by mistake."""
 MAX_KUBECONFIG_BYTES = 16 * 1024 * 1024
 """Enough for more than a thousand clusters with their certificates."""
-
-_BYTE_ORDER_MARKS = (
-    (codecs.BOM_UTF8, "utf-8"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
 
 _PASTE_ARTIFACTS = {
     "\u00a0": "a no-break space",
@@ -52,14 +46,8 @@ def read_text(path: Path, limit: int = MAX_FILE_BYTES) -> str:
 
 
 def decode_text(data: bytes, errors: str = "strict") -> str:
-    r"""Decode by the byte-order mark, or as UTF-8; newlines become ``\n``. Raises UnicodeDecodeError."""
-    encoding = "utf-8"
-    for mark, marked_encoding in _BYTE_ORDER_MARKS:
-        if data.startswith(mark):
-            data = data.removeprefix(mark)
-            encoding = marked_encoding
-            break
-    return data.decode(encoding, errors).replace("\r\n", "\n").replace("\r", "\n")
+    r"""Decode UTF-8 or UTF-16; newlines become ``\n``. Raises UnicodeDecodeError."""
+    return data.decode(json.detect_encoding(data), errors).replace("\r\n", "\n").replace("\r", "\n")
 
 
 def decode_key_file(data: bytes) -> str:

@@ -7,8 +7,11 @@ import os
 import re
 from pathlib import Path
 
-from etcdtui.local_files import get_xdg_directory
+from platformdirs.unix import Unix
+
 from etcdtui.model.backups.file_names import make_safe_name
+
+_DIRECTORIES = Unix("etcdtui")  # on a Mac too, where the manual gives the same paths
 
 
 def get_user_name() -> str:
@@ -21,14 +24,14 @@ def get_user_name() -> str:
 
 def get_config_path() -> Path:
     """Return ``~/.config/etcdtui/clusters.toml``, honouring XDG_CONFIG_HOME."""
-    return get_xdg_directory("XDG_CONFIG_HOME", ".config") / "clusters.toml"
+    return _DIRECTORIES.user_config_path / "clusters.toml"
 
 
 def get_state_directory() -> Path:
     """Return the directory for journals and inventories: ``~/.local/state/etcdtui``, honouring
     XDG_STATE_HOME.
     """
-    return get_xdg_directory("XDG_STATE_HOME", ".local/state")
+    return _DIRECTORIES.user_state_path
 
 
 def get_backups_directory(cluster: str) -> Path:
@@ -37,4 +40,4 @@ def get_backups_directory(cluster: str) -> Path:
     """
     # A leading dot is replaced, so that the name is neither hidden nor "..".
     directory_name = re.sub(r"^\.", "_", make_safe_name(cluster)) or "_"
-    return get_xdg_directory("XDG_DATA_HOME", ".local/share") / "backups" / directory_name
+    return _DIRECTORIES.user_data_path / "backups" / directory_name

@@ -9,18 +9,11 @@ from typing import Any
 
 import yaml
 
-# libyaml is five times as fast, but missing in some installations of PyYAML.
-try:
-    from yaml import CSafeDumper as SafeDumper
-    from yaml import CSafeLoader as SafeLoader
-except ImportError:
-    from yaml import SafeDumper, SafeLoader  # type: ignore[assignment]
-
 
 def parse_yaml(text: str) -> Any:
     """Parse ``text``. Raises ValueError if it is not valid YAML."""
     try:
-        return yaml.load(text, Loader=SafeLoader)
+        return yaml.load(text, Loader=yaml.CSafeLoader)
     except yaml.YAMLError as exc:
         raise ValueError(f"not valid YAML: {exc}") from exc
 
@@ -32,7 +25,7 @@ def format_yaml(document: Any) -> str:
     )
 
 
-class _BlockStringDumper(SafeDumper):
+class _BlockStringDumper(yaml.CSafeDumper):
     pass
 
 

@@ -1,1 +1,4 @@
-"""Reads compressed data and archives as streams, within limits."""
+"""Reads compressed data and archives as streams, within limits.
+
+Alone, tarfile takes a cut or damaged archive for a complete one, and lets a header claim gigabytes.
+"""

@@ -13,7 +13,7 @@ from typing import IO, Final
 
 from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.etcd.snapshot.bbolt import MAX_PAGE_BYTES, DamagedDatabase, PagedFile, read_meta_pages
 from etcdtui.etcd.snapshot.resources_archive import MAX_ARCHIVE_FILES, is_outside_target
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, PartialFile, require_free_space, translate_os_errors
@@ -129,7 +129,8 @@ class _Extraction:
             return
         name = _SUFFIX_PATTERN.sub("", name).lstrip(".")
         target = self._directory / (name if self._is_wanted(name) else f"{name}.db")
-        self._write_file(target, blocks, self._archive.stat().st_mtime)
+        is_database = target.name.endswith("db")
+        self._write_file(target, blocks, self._archive.stat().st_mtime, must_be_database=is_database)
 
     def add_companion(self, path: Path, file: IO[bytes]) -> bool:
         """Return whether it was needed."""
@@ -158,7 +159,9 @@ class _Extraction:
         )
         self._write_file(self._directory / name, entry.content, entry.modified_at)
 
-    def _write_file(self, target: Path, content: Blocks, modified_at: float) -> None:
+    def _write_file(
+        self, target: Path, content: Blocks, modified_at: float, *, must_be_database: bool = False
+    ) -> None:
         """A plain file takes precedence over a compressed copy of it, as it does in a directory."""
         if _COMPRESSED_FILE_PATTERN.search(target.name):
             target, content = target.with_suffix(""), decompress(content)
@@ -171,10 +174,23 @@ class _Extraction:
             for block in content:
                 self._count_bytes(block)
                 partial_file.write(block)
+                if must_be_database and partial_file.length >= 2 * MAX_PAGE_BYTES:
+                    self._require_meta_page(partial_file.part_path)
+                    must_be_database = False
             partial_file.commit()
         # The mtime reveals the time zone of the backup's stamp.
         with suppress(OSError, OverflowError, ValueError):
             os.utime(target, (modified_at, modified_at))
+
+    def _require_meta_page(self, path: Path) -> None:
+        """Refuse by its start what is no database, because the rest may have gigabytes."""
+        with PagedFile(path) as file:
+            valid, problems = read_meta_pages(file)
+        if not valid:
+            raise DamagedDatabase(
+                f"{sanitize(self._archive.name)} contains no readable snapshot: {' '.join(problems)}",
+                "Copy it again, or use another backup.",
+            )
 
     def _count_bytes(self, block: bytes) -> None:
         self._unpacked_bytes += len(block)

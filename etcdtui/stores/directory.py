@@ -12,6 +12,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from platformdirs.unix import Unix
+
 from etcdtui.advice_text import Advice
 from etcdtui.errors import ConfigError, NotFound
 from etcdtui.local_files import (
@@ -22,7 +24,6 @@ from etcdtui.local_files import (
     PartialFile,
     ProgressMeter,
     TransferCallback,
-    get_xdg_directory,
     is_fully_written,
     make_file_error,
     require_free_space,
@@ -53,7 +54,7 @@ class DirectorySettings:
     mounted: MountPoint | None = None  # the directory itself or one of its parents
 
     def open(self, name: str, environ: Mapping[str, str]) -> DirectoryStore:
-        state_directory = get_xdg_directory("XDG_STATE_HOME", ".local/state", environ)
+        state_directory = Unix("etcdtui").user_state_path
         return DirectoryStore(name, self.path, mount_point=self.mounted, state_directory=state_directory)
 
 

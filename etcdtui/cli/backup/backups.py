@@ -132,7 +132,7 @@ def _override_retention(config: ClusterConfig, rule: RetentionRule | None) -> Cl
     backups = replace(config.backups, keep=rule)
     if not backups.keep_on_hosts.is_empty:
         backups = replace(backups, keep_on_hosts=rule)
-    elif config.released_name or config.flags_name:
+    elif config.unqualified_name or config.flags_name:
         backups = replace(backups, host_minimum=backups.host_minimum.widen(rule))
     return replace(config, backups=backups, stores=stores)
 

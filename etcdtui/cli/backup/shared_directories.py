@@ -25,7 +25,9 @@ def list_shared_directories(config: ClusterConfig, inventory: Inventory) -> list
     """
     members = inventory.members.members if inventory.members else ()
     cluster = RunningCluster(config.name, members, ClusterVersion(inventory.openshift_id))
-    released_directory = get_backups_directory(config.released_name) if config.released_name else None
+    unqualified_directory = (
+        get_backups_directory(config.unqualified_name) if config.unqualified_name else None
+    )
 
     def belongs_to_cluster(backup: Path) -> bool:
         """Decide by the backup's origin. If that is unknown, decide by its directory and cluster name."""
@@ -36,16 +38,15 @@ def list_shared_directories(config: ClusterConfig, inventory: Inventory) -> list
         own_directories = (config.backups.directory, config.backups.entry_directory)
         if backup.parent in own_directories or (manifest and manifest.cluster == config.name):
             return True
-        if backup.parent != released_directory:
+        if backup.parent != unqualified_directory:
             return False
-        # The command line flags that select this cluster have always read this directory. Accept the backup
-        # so that existing timers keep working.
+        # These flags name this directory, so the backup is probably the one that the user means.
         warning = f"{backup} is stored under a former name and may not be a backup of {config.name}."
         print_warning(sanitize(warning, 4000))
         return True
 
     directories = list(config.former_directories)
-    if config.flags_name:  # earlier manifests in the cluster's own directory carry that name
+    if config.flags_name:  # manifests in the cluster's own directory may carry that name
         directories.append(config.backups.directory)
     return [SharedDirectory(directory, belongs_to_cluster) for directory in directories]
 

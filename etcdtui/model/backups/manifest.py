@@ -4,7 +4,7 @@ One JSON object, schema 1; all sizes in bytes, all times ISO 8601 with a zone, a
 
     {
       "schema": 1,
-      "etcdtui": "0.3.0",                       version of etcdtui that wrote it
+      "etcdtui": "X.Y.Z",                       version of etcdtui that wrote it
       "taken": "2026-11-23T02:00:04+00:00",     when the backup was taken
       "proven": "2026-11-23T02:01:10+00:00",    when it was verified
       "snapshot": {"name": "snapshot_….db", "size": 96468992, "sha256": "…"},
@@ -37,11 +37,9 @@ what is restored, so it is parsed strictly and unknown keys are errors.
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.backups.verification import (
@@ -49,17 +47,16 @@ from etcdtui.model.backups.verification import (
     IDENTITY_CHECK,
     OPENSHIFT_CHECK,
     Check,
-    CheckOutcome,
 )
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import Member
 from etcdtui.text import sanitize
 
+if TYPE_CHECKING:
+    from etcdtui.model.backups.manifest_schema import StoredFile
+
 SCHEMA_VERSION: Final = 1
 MANIFEST_SUFFIX: Final = ".manifest.json"
-_T = TypeVar("_T")
-_SHA256_PATTERN = re.compile(r"[0-9a-f]{64}\Z")
-_HEX_ID_PATTERN = re.compile(r"[0-9a-f]{1,16}\Z")
 
 
 class BadManifest(EtcdTuiError):
@@ -223,179 +220,54 @@ def _member_to_json(member: Member) -> dict[str, Any]:
 
 def manifest_from_json(data: object) -> Manifest:
     """Parse a manifest strictly. Raises ``BadManifest`` with a message that names the offending field."""
+    import msgspec  # slow to import, and not needed at start-up
+
+    from etcdtui.model.backups.manifest_schema import StoredManifest
+
     if isinstance(data, dict) and type(data.get("schema")) is int and data["schema"] != SCHEMA_VERSION:
         raise BadManifest(
             f"The manifest has schema {data['schema']}, "
             f"but this etcdtui only supports schema {SCHEMA_VERSION}.",
             "Read it with the etcdtui that wrote it, or a newer one.",
         )
-    root = _StrictObject(data, "")
-    root.read("schema", _parse_number)
-    cluster = root.read("cluster", _StrictObject)
-    versions = root.read("versions", _StrictObject)
-    taken_on = root.read("taken_on", _StrictObject)
-    keys = root.read("keys", _StrictObject)
-    manifest = Manifest(
-        etcdtui_version=root.read("etcdtui", _parse_string),
-        taken_at=root.read("taken", _parse_time),
-        verified_at=root.read("proven", _parse_time),
-        snapshot=root.read("snapshot", _parse_file),
-        resources=root.read("resources", _parse_optional_file),
-        cluster=cluster.read("name", _parse_string),
-        members=cluster.read("members", _make_list_parser(_parse_member)),
-        cluster_id=cluster.read("cluster_id", _parse_hex_id),
-        openshift_id=cluster.read("openshift_id", _parse_string),
-        openshift_version=versions.read("openshift", _parse_string),
-        etcd_version=versions.read("etcd", _parse_string),
-        storage_version=versions.read("storage", _parse_string),
-        member=taken_on.read("member", _parse_string),
-        host=taken_on.read("host", _parse_string),
-        revision=root.read("revision", _parse_number),
-        live_keys=keys.read("live", _parse_number),
-        entries=keys.read("entries", _parse_number),
-        revisions=keys.read("revisions", _parse_number),
-        resource_revisions=root.read("resource_revisions", _parse_number_map),
-        checks=root.read("checks", _make_list_parser(_parse_check)),
-        copies=root.read("copies", _make_list_parser(_parse_copy)),
-    )
-    for fields in (root, cluster, versions, taken_on, keys):
-        fields.reject_unread_keys()
-    return manifest
-
-
-class _StrictObject:
-    """A JSON object in which every key must be read."""
-
-    def __init__(self, value: object, path: str) -> None:
-        if not isinstance(value, dict) or not all(isinstance(key, str) for key in value):
-            raise _make_field_error(path, "must be an object")
-        self._value: Mapping[str, object] = value
-        self._path = path
-        self._unread_keys = set(value)
-
-    def read(self, key: str, parse: Callable[[object, str], _T]) -> _T:
-        path = f"{self._path}.{key}" if self._path else key
-        if key not in self._value:
-            raise _make_field_error(path, "is missing")
-        self._unread_keys.discard(key)
-        return parse(self._value[key], path)
-
-    def read_optional(self, key: str, parse: Callable[[object, str], _T], default: _T) -> _T:
-        return self.read(key, parse) if key in self._value else default
-
-    def reject_unread_keys(self) -> None:
-        if self._unread_keys:
-            key = sanitize(sorted(self._unread_keys)[0], 40)
-            raise _make_field_error(f"{self._path}.{key}" if self._path else key, "is not a known field")
-
-
-def _make_field_error(path: str, problem: str) -> BadManifest:
-    return BadManifest(f"The manifest is not valid: {path or 'it'} {problem}.")
-
-
-def _parse_string(value: object, path: str) -> str:
-    if not isinstance(value, str):
-        raise _make_field_error(path, "must be a string")
-    return value
-
-
-def _parse_hex_id(value: object, path: str) -> str:
-    if value != "" and (not isinstance(value, str) or not _HEX_ID_PATTERN.match(value)):
-        raise _make_field_error(path, "must be up to 16 hexadecimal digits")
-    return str(value)
-
-
-def _parse_number(value: object, path: str) -> int:
-    if type(value) is not int or value < 0:
-        raise _make_field_error(path, "must be a whole number, zero or more")
-    return value
-
-
-def _parse_time(value: object, path: str) -> datetime:
     try:
-        time = datetime.fromisoformat(_parse_string(value, path))
-    except ValueError as exc:
-        raise _make_field_error(path, "must be a time like 2026-11-23T02:00:04+00:00") from exc
-    if time.tzinfo is None:
-        raise _make_field_error(path, "must include a time zone")
-    return time
-
-
-def _make_list_parser(parse: Callable[[object, str], _T]) -> Callable[[object, str], tuple[_T, ...]]:
-    def parse_list(value: object, path: str) -> tuple[_T, ...]:
-        if not isinstance(value, list):
-            raise _make_field_error(path, "must be a list")
-        return tuple(parse(item, f"{path}[{index}]") for index, item in enumerate(value))
-
-    return parse_list
-
-
-def _parse_number_map(value: object, path: str) -> tuple[tuple[str, int], ...]:
-    if not isinstance(value, dict):
-        raise _make_field_error(path, "must be an object")
-    return tuple(
-        (_parse_string(key, path), _parse_number(number, f"{path}.{key}")) for key, number in value.items()
+        stored = msgspec.convert(data, StoredManifest)
+    except msgspec.ValidationError as error:
+        raise BadManifest(f"The manifest is not valid: {sanitize(str(error), 200)}.") from error
+    return Manifest(
+        etcdtui_version=stored.etcdtui,
+        taken_at=stored.taken,
+        verified_at=stored.proven,
+        snapshot=_convert_file(stored.snapshot),
+        resources=_convert_file(stored.resources) if stored.resources else None,
+        cluster=stored.cluster.name,
+        members=tuple(
+            Member(int(member.id, 16), member.name, member.peer_urls, member.client_urls, member.learner)
+            for member in stored.cluster.members
+        ),
+        cluster_id=stored.cluster.cluster_id,
+        openshift_id=stored.cluster.openshift_id,
+        openshift_version=stored.versions.openshift,
+        etcd_version=stored.versions.etcd,
+        storage_version=stored.versions.storage,
+        member=stored.taken_on.member,
+        host=stored.taken_on.host,
+        revision=stored.revision,
+        live_keys=stored.keys.live,
+        entries=stored.keys.entries,
+        revisions=stored.keys.revisions,
+        resource_revisions=tuple(stored.resource_revisions.items()),
+        checks=tuple(
+            Check(check.name, check.outcome, check.sentence, check.details) for check in stored.checks
+        ),
+        copies=tuple(
+            RecordedCopy(
+                copy.place, copy.location, copy.time, copy.verified, tuple(map(_convert_file, copy.encrypted))
+            )
+            for copy in stored.copies
+        ),
     )
 
 
-def _parse_file(value: object, path: str) -> ManifestFile:
-    fields = _StrictObject(value, path)
-    name = fields.read("name", _parse_string)
-    sha256 = fields.read("sha256", _parse_string)
-    if not name or "/" in name or "\\" in name or "\0" in name or name in (".", ".."):
-        raise _make_field_error(f"{path}.name", "must be a file name without a directory")
-    if not _SHA256_PATTERN.match(sha256):
-        raise _make_field_error(f"{path}.sha256", "must be 64 hexadecimal digits")
-    file = ManifestFile(name, fields.read("size", _parse_number), sha256)
-    fields.reject_unread_keys()
-    return file
-
-
-def _parse_optional_file(value: object, path: str) -> ManifestFile | None:
-    return None if value is None else _parse_file(value, path)
-
-
-def _parse_member(value: object, path: str) -> Member:
-    fields = _StrictObject(value, path)
-    member_id = fields.read("id", _parse_hex_id)
-    if not member_id:
-        raise _make_field_error(f"{path}.id", "is empty")
-    name = fields.read("name", _parse_string)
-    peer_urls = fields.read("peer_urls", _make_list_parser(_parse_string))
-    client_urls = fields.read("client_urls", _make_list_parser(_parse_string))
-    learner = fields.read("learner", _parse_bool)
-    fields.reject_unread_keys()
-    return Member(int(member_id, 16), name, peer_urls, client_urls, learner)
-
-
-def _parse_bool(value: object, path: str) -> bool:
-    if not isinstance(value, bool):
-        raise _make_field_error(path, "must be true or false")
-    return value
-
-
-def _parse_check(value: object, path: str) -> Check:
-    fields = _StrictObject(value, path)
-    name = fields.read("name", _parse_string)
-    outcome_text = fields.read("outcome", _parse_string)
-    try:
-        outcome = CheckOutcome(outcome_text)
-    except ValueError as exc:
-        raise _make_field_error(f"{path}.outcome", f"must be one of {', '.join(CheckOutcome)}") from exc
-    message = fields.read("sentence", _parse_string)
-    empty: tuple[str, ...] = ()
-    details = fields.read_optional("details", _make_list_parser(_parse_string), empty)
-    fields.reject_unread_keys()
-    return Check(name, outcome, message, details)
-
-
-def _parse_copy(value: object, path: str) -> RecordedCopy:
-    fields = _StrictObject(value, path)
-    location_name = fields.read("place", _parse_string)
-    location = fields.read("location", _parse_string)
-    time = fields.read("time", _parse_time)
-    verified = fields.read("verified", _parse_string)
-    empty: tuple[ManifestFile, ...] = ()
-    encrypted = fields.read_optional("encrypted", _make_list_parser(_parse_file), empty)
-    fields.reject_unread_keys()
-    return RecordedCopy(location_name, location, time, verified, encrypted)
+def _convert_file(file: StoredFile) -> ManifestFile:
+    return ManifestFile(file.name, file.size, file.sha256)

@@ -2,7 +2,7 @@
 
 Only values that the files contain are compared, which excludes etcd's cluster ID, the cluster's name and the
 etcd version. OpenShift's cluster ID and release are in the snapshot. Differences in them are corrected
-instead of reported, because earlier releases of etcdtui recorded those of the connected cluster.
+instead of reported, because a stored manifest may have those of the cluster that was connected.
 
 Any other difference fails the check, because the manifest was edited or belongs to another backup.
 """

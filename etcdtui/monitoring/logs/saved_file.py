@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import codecs
 import gzip
 import io
+import json
 import re
 import time
 import zlib
@@ -18,13 +18,12 @@ from etcdtui.etcd.logs.parser import LogParser, backdate_leading_entries
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.monitoring.logs.line_splitter import LineSplitter
 from etcdtui.openshift.logs.saved_layout import SavedLog
-from etcdtui.packing.streams import UnreadableContent
+from etcdtui.packing.streams import Packing, UnreadableContent, identify_packing
 from etcdtui.text import format_large_count, format_size, sanitize
 
 MAX_FILE_BYTES = 1024**3  # after decompression
 MAX_CONTAINERS = 200  # in one file; the lines of further ones stay text
 BLOCK_BYTES = 256 * 1024
-GZIP_MAGIC = b"\x1f\x8b"
 READ_ERRORS = (OSError, EOFError, zlib.error)
 _TAIL_BYTES = 64 * 1024
 _MAX_TAIL_BLOCKS = 32
@@ -64,7 +63,9 @@ class SavedFileParser:
         """Return the last entries. Raises one of ``READ_ERRORS``."""
         blocks = _read_blocks(self._log)
         end = next(blocks, b"")
-        splitter = LineSplitter(detect_encoding(end), self._rewriter.rewrite)
+        encoding = detect_encoding(end)
+        byte_order_mark = end[: len("".encode(encoding))]
+        splitter = LineSplitter(encoding, self._rewriter.rewrite)
         with _open_log(self._log) as file:
             if isinstance(file, gzip.GzipFile):
                 for block in blocks:
@@ -72,8 +73,9 @@ class SavedFileParser:
             else:
                 file.seek(max(0, file.seek(0, io.SEEK_END) - _TAIL_BYTES - 2))
                 end = file.read(BLOCK_BYTES)
-        lines = [*splitter.feed(end[-_TAIL_BYTES:]), *splitter.feed(b"")]
-        first_whole_line = int(len(end) > _TAIL_BYTES)
+        is_cut = len(end) > _TAIL_BYTES
+        lines = [*splitter.feed(byte_order_mark + end[-_TAIL_BYTES:] if is_cut else end), *splitter.feed(b"")]
+        first_whole_line = int(is_cut)
         return list(chain.from_iterable(self._parse_lines(lines[first_whole_line:], is_last=True)))
 
     @property
@@ -177,7 +179,7 @@ def _open_log(saved_log: SavedLog) -> io.BufferedIOBase:
     if saved_log.packed:
         return gzip.open(io.BytesIO(saved_log.packed.gzipped))
     with saved_log.path.open("rb") as file:
-        is_gzipped = file.read(len(GZIP_MAGIC)) == GZIP_MAGIC
+        is_gzipped = identify_packing(file.peek()) is Packing.GZIP
     return gzip.open(saved_log.path) if is_gzipped else saved_log.path.open("rb")
 
 
@@ -195,8 +197,5 @@ def _read_blocks(saved_log: SavedLog) -> Iterator[bytes]:
 
 def detect_encoding(first_block: bytes) -> str:
     """Return the encoding of a file. PowerShell writes UTF-16 when output is redirected."""
-    if first_block.startswith(codecs.BOM_UTF16_LE) or re.match(rb"(?:[\t-~]\0){4}", first_block):
-        return "utf-16-le"
-    if first_block.startswith(codecs.BOM_UTF16_BE) or re.match(rb"(?:\0[\t-~]){4}", first_block):
-        return "utf-16-be"
-    return "utf-8"
+    # A log that was truncated while it was open starts with zeros, which json takes for UTF-32.
+    return "utf-8" if first_block.startswith(bytes(4)) else json.detect_encoding(first_block)

@@ -7,10 +7,10 @@ import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
-from etcdtui.monitoring.logs.saved_file import GZIP_MAGIC, MAX_FILE_BYTES
+from etcdtui.monitoring.logs.saved_file import MAX_FILE_BYTES
 from etcdtui.openshift.logs.saved_layout import PackedFile
 from etcdtui.packing.archives import ArchiveReader, LimitExceeded
-from etcdtui.packing.streams import Blocks, peek_head
+from etcdtui.packing.streams import Blocks, Packing, identify_packing, peek_head
 from etcdtui.text import format_size
 
 MAX_ENTRIES = 1_000_000
@@ -44,7 +44,7 @@ class Unpacker:
 
         def compress() -> Blocks:
             nonlocal size
-            is_gzipped = head.startswith(GZIP_MAGIC)
+            is_gzipped = identify_packing(head) is Packing.GZIP
             compressor = zlib.compressobj(1, wbits=16 + zlib.MAX_WBITS)
             while size <= MAX_FILE_BYTES and (block := next(blocks, b"")):
                 size += len(block)

@@ -9,12 +9,11 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcdtui.monitoring.logs.saved_file import GZIP_MAGIC
 from etcdtui.monitoring.saved.kinds import FileKind
 from etcdtui.openshift.logs.saved_layout import PackedFile
 from etcdtui.openshift.must_gather.layout import FileRole, GatherFile
 from etcdtui.openshift.pastes.splitting import Paste
-from etcdtui.packing.streams import UnreadableContent
+from etcdtui.packing.streams import HEAD_BYTES, Packing, UnreadableContent, identify_packing
 from etcdtui.text import format_size, sanitize
 
 MAX_OBJECT_FILE_BYTES = 64 * 1024**2
@@ -62,7 +61,7 @@ class SavedFiles:
     def read_start(self, path: Path, byte_count: int) -> bytes:
         packed = self.packed[path]
         with io.BytesIO(packed.gzipped) if packed else path.open("rb") as file:
-            is_gzipped = file.read(len(GZIP_MAGIC)) == GZIP_MAGIC
+            is_gzipped = identify_packing(file.read(HEAD_BYTES)) is Packing.GZIP
             file.seek(0)
             return (gzip.GzipFile(fileobj=file) if is_gzipped else file).read(byte_count)
 

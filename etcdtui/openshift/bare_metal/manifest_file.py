@@ -54,7 +54,14 @@ def parse_manifest(content: bytes) -> HostManifest:
 def _load(content: bytes) -> list[Any]:
     import yaml  # slow to import, and not needed at start-up
 
-    class Loader(yaml.SafeLoader):
+    from etcdtui.openshift.yaml_loader import TextLoader, YamlLimitExceeded, load_documents
+
+    class Loader(TextLoader):
+        def convert(self, text: str) -> Any:
+            # A MAC such as 52:54:00:12:34:56, a WWN and 007 stay text.
+            is_number = re.fullmatch(r"0|[1-9][0-9]{0,17}", text)
+            return int(text) if is_number else self.bool_values.get(text.lower(), text)
+
         def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> Any:
             # Without "---" between them, one document would silently replace the other.
             keys = [key.value for key, _ in node.value]
@@ -63,21 +70,14 @@ def _load(content: bytes) -> list[Any]:
                     raise ConfigError(f"Line {key.start_mark.line + 1} repeats a key. Is a --- missing?")
             return super().construct_mapping(node, deep)
 
-    def construct_number(loader: Loader, node: yaml.ScalarNode) -> Any:
-        # YAML 1.1 reads a MAC such as 52:54:00:12:34:56, a WWN and 007 as numbers.
-        return int(node.value) if re.fullmatch(r"0|[1-9][0-9]{0,17}", node.value) else node.value
-
-    for tag in ("int", "float", "timestamp"):
-        Loader.add_constructor(f"tag:yaml.org,2002:{tag}", construct_number)
     try:
         text = content.decode(json.detect_encoding(content))
-        if text.lstrip().startswith("{"):
-            text = text.replace("\t", " ")  # JSON may be indented with tabs
-        documents = [document for document in yaml.load_all(text, Loader) if document is not None]
-        return list(json.loads(json.dumps(documents)))
+        return [document for document in load_documents(text, Loader) if document is not None]
     except UnicodeError:
         raise ConfigError("It is not UTF-8 text.") from None
-    except (yaml.YAMLError, ValueError, TypeError, KeyError, RecursionError) as exc:
+    except YamlLimitExceeded as exc:
+        raise ConfigError(f"It cannot be read, because {exc}.") from None
+    except yaml.YAMLError as exc:
         mark = getattr(exc, "problem_mark", None)
         position = f" at line {mark.line + 1}, column {mark.column + 1}" if mark else ""
         has_odd_spaces = b"\t" in content or "\N{NO-BREAK SPACE}".encode() in content

@@ -5,22 +5,25 @@ from __future__ import annotations
 import json
 import re
 import sys
-from collections.abc import Iterable
 from typing import Any
 
 import yaml
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.logs.line_formats import COLOUR_PATTERN
+from etcdtui.openshift.yaml_loader import (
+    MAX_VALUES,
+    TOO_MANY_VALUES,
+    TextLoader,
+    YamlLimitExceeded,
+    load_documents,
+)
 from etcdtui.text import format_size
 
-MAX_DEPTH = 100
 MAX_TEXT_BYTES = 128 * 1024**2  # in memory, where one emoji makes each character take four bytes
-MAX_VALUES = 2_000_000  # in one file; a Node has about a thousand
-_TOO_MANY_VALUES = f"it has more than {MAX_VALUES:,} values"
 _VALUE_START_PATTERN = re.compile(r"\S")
 _JSON_DECODER = json.JSONDecoder()
-_CONSTANTS = {"": None, "~": None, "null": None, "true": True, "false": False}
+_CONSTANTS = {"true": True, "false": False}
 _INTEGER_PATTERN = re.compile(r"-?(?:0|[1-9][0-9]{0,19})")
 _DOCUMENT_START_PATTERN = re.compile(
     r'^(?:(?P<yaml>apiVersion|kind|items|metadata):\s|(?:\[\s*+)?\{\s*+["}])', re.MULTILINE
@@ -35,6 +38,26 @@ _INNER_FIELD_PATTERN = re.compile(r'^[ -]++"?[a-z]\w*"?:\s', re.MULTILINE)
 
 class InvalidSyntax(UnexpectedOutput):
     """The text may still have documents among other lines."""
+
+
+class _OutputLoader(TextLoader):
+    def convert(self, text: str) -> Any:
+        return int(text) if _INTEGER_PATTERN.fullmatch(text) else _CONSTANTS.get(text, text)
+
+    def construct_document(self, node: yaml.Node) -> list[Any]:
+        """Return a list, because the output of several commands may follow each other without "---"."""
+        if not isinstance(node, yaml.MappingNode):
+            return [super().construct_document(node)]
+        parts = [yaml.MappingNode(node.tag, [])]
+        seen_keys: set[str] = set()
+        for key, value in node.value:
+            if key.value in ("apiVersion", "kind"):
+                if key.value in seen_keys:
+                    parts.append(yaml.MappingNode(node.tag, []))
+                    seen_keys.clear()
+                seen_keys.add(key.value)
+            parts[-1].value.append((key, value))
+        return list(map(super().construct_document, parts))
 
 
 def parse_documents(content: bytes) -> list[Any]:
@@ -87,8 +110,10 @@ def _parse_paste(text: str) -> list[Any]:
 
 def _parse_yaml(text: str) -> list[Any]:
     try:
-        return _build_values(yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
-    except yaml.YAMLError as error:
+        return [document for parts in load_documents(text, _OutputLoader) for document in parts]
+    except YamlLimitExceeded as error:
+        raise UnexpectedOutput(str(error)) from None
+    except (yaml.YAMLError, ValueError) as error:
         mark = getattr(error, "problem_mark", None)
         raise InvalidSyntax(f"it is not valid YAML{f' near line {mark.line + 1}' if mark else ''}") from None
 
@@ -105,7 +130,7 @@ def _parse_json(text: str) -> list[Any]:
 
 def _limit_json_values(text: str) -> None:
     if sum(map(text.count, ",[{")) > MAX_VALUES:
-        raise UnexpectedOutput(_TOO_MANY_VALUES)
+        raise UnexpectedOutput(TOO_MANY_VALUES)
 
 
 def _decode_json(text: str, start: int) -> tuple[Any, int]:
@@ -114,41 +139,3 @@ def _decode_json(text: str, start: int) -> tuple[Any, int]:
     except (ValueError, RecursionError) as error:
         place = f" near line {error.lineno}" if isinstance(error, json.JSONDecodeError) else ""
         raise InvalidSyntax(f"it is not valid JSON{place}") from None
-
-
-def _build_values(events: Iterable[yaml.Event]) -> list[Any]:
-    """Build the documents from the parser's events.
-
-    PyYAML's own loader turns times into dates, expands aliases without a limit, and overflows the C stack on
-    deep nesting.
-    """
-    stack: list[list[Any]] = [[]]  # A mapping is collected as keys and values in turn.
-    for count, event in enumerate(events):
-        if count > MAX_VALUES:
-            raise UnexpectedOutput(_TOO_MANY_VALUES)
-        if isinstance(event, yaml.ScalarEvent):
-            stack[-1].append(event.value if event.style else _convert_plain(event.value))
-        elif isinstance(event, yaml.CollectionStartEvent):
-            stack.append([])
-            if len(stack) > MAX_DEPTH:
-                raise UnexpectedOutput(f"it is nested more than {MAX_DEPTH} levels deep")
-        elif isinstance(event, yaml.SequenceEndEvent):
-            items = stack.pop()
-            stack[-1].append(items)
-        elif isinstance(event, yaml.MappingEndEvent):
-            items = stack.pop()
-            stack[-1].append({})
-            for key, value in zip(map(str, items[::2]), items[1::2], strict=True):
-                # The output of several commands may follow each other without "---".
-                if len(stack) == 1 and key in ("apiVersion", "kind") and key in stack[-1][-1]:
-                    stack[-1].append({})
-                stack[-1][-1][key] = value
-        elif isinstance(event, yaml.AliasEvent):
-            raise UnexpectedOutput("it has YAML aliases, which oc never prints")
-    return stack[0]
-
-
-def _convert_plain(text: str) -> Any:
-    if text in _CONSTANTS:
-        return _CONSTANTS[text]
-    return int(text) if _INTEGER_PATTERN.fullmatch(text) else text

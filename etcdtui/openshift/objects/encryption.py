@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives.padding import PKCS7
 from etcdtui.etcd.snapshot.resources_archive import ARCHIVE_ERRORS, SizeLimitedStream, read_members
 from etcdtui.openshift.objects.values import parse_json
 from etcdtui.openshift.objects.wire import Undecodable
+from etcdtui.openshift.yaml_loader import load_documents
 from etcdtui.text import sanitize
 
 CIPHERS: Final = ("aescbc", "aesgcm")
@@ -62,22 +63,15 @@ def parse_keys(config: bytes) -> list[EncryptionKey]:
             for cipher in CIPHERS
             for key in (provider.get(cipher) or {}).get("keys", ())
         ]
-    except (Undecodable, yaml.YAMLError, AttributeError, LookupError, RecursionError, TypeError, ValueError):
+    except (Undecodable, yaml.YAMLError, AttributeError, LookupError, TypeError, ValueError):
         return []  # the parser's message would quote a key
 
 
 def _parse_config(config: bytes) -> Any:
-    """Parse an EncryptionConfiguration in JSON or YAML. YAML that could be slow to parse counts as empty."""
     if config.lstrip().startswith(b"{"):
         return parse_json(config)
-    # PyYAML takes seconds for deep brackets, and aliases multiply without bound.
-    if (
-        len(config) > MAX_CONFIG_BYTES
-        or len(re.findall(rb"[\[{]", config)) > 100
-        or re.search(rb"[\s\[,:]\*", config)
-    ):
-        return {}
-    return yaml.safe_load(config)
+    is_cut = len(config) > MAX_CONFIG_BYTES
+    return {} if is_cut else next(load_documents(config.decode()), {})
 
 
 def read_archive_keys(resources: Path) -> list[EncryptionKey]:

@@ -27,6 +27,8 @@ _Search = Callable[[str], Iterator[tuple[int, QuotedMessage]]]  # yields message
 # Many patterns take more than linear time in the length of a line, so a long one is searched in parts.
 _PART_CHARS = 600
 _OVERLAP_CHARS = 200
+# Messages consist of words, so only the ends of a blob such as base64 can belong to one.
+_BLOB_PATTERN = re.compile(r"(?<!\S)(\S{200})\S{2000,}(\S{200})")
 _MIN_MESSAGE_CHARS = 6
 _CONTEXT_CHARS = 80  # that are quoted before a match
 _QUOTE_CHARS = 220
@@ -70,6 +72,8 @@ _CONNECTION_CATEGORIES = (categories.TLS, categories.GRPC_CONNECTION)
 
 def find_named_messages(line: str) -> Iterator[QuotedMessage]:
     """Yield the operators' conditions and the alerts in a line."""
+    if len(line) < _MIN_MESSAGE_CHARS:
+        return
     for name, text, is_true in _split_conditions(line):
         if is_true:
             yield from _explain_condition(name, text)
@@ -164,6 +168,7 @@ def _search_unexplained_log_line(text: str) -> Iterator[tuple[int, QuotedMessage
 
 
 def _search_line(line: str, search: _Search) -> QuotedMessage | None:
+    line = _BLOB_PATTERN.sub(r"\1…\2", line)
     for start in range(0, max(1, len(line) - _OVERLAP_CHARS), _PART_CHARS - _OVERLAP_CHARS):
         part = line[start : start + _PART_CHARS]
         for position, message in search(part):

@@ -21,7 +21,8 @@ from typing import Any
 from yaml import YAMLError
 
 from etcdtui.advice_text import Advice, ShellCommand
-from etcdtui.config.go_yaml import parse_first_document, resolve_types
+from etcdtui.config.kubeconfig import parse_boolean
+from etcdtui.config.kubeconfig_yaml import parse_first_document
 from etcdtui.config.text_files import decode_text, read_bytes
 from etcdtui.errors import AuthFailed
 from etcdtui.guidance.current_hints import choose_wording
@@ -77,7 +78,7 @@ class LoginProgram:
             "kind": "ExecCredential",
             "spec": {"interactive": False},
         }
-        if resolve_types(exec_config.get("provideClusterInfo")):
+        if parse_boolean(exec_config.get("provideClusterInfo")):
             info["spec"]["cluster"] = _make_cluster_info(cluster)
         name = sanitize(os.path.basename(argv[0]), 60)
         environment["KUBERNETES_EXEC_INFO"] = json.dumps(info)
@@ -187,7 +188,7 @@ def _make_cluster_info(cluster: Mapping[str, Any]) -> dict[str, Any]:
     info["config"] = None
     for extension in cluster.get("extensions") or ():
         if extension.get("name") == "client.authentication.k8s.io/exec":
-            info["config"] = resolve_types(extension.get("extension"))
+            info["config"] = extension.get("extension")
     return info
 
 
@@ -195,7 +196,7 @@ def _parse_output(output: bytes) -> Any:
     """Parse JSON, or else YAML, which kubectl accepts too. Return None if it is neither."""
     with suppress(ValueError, RecursionError):
         return json.loads(output)
-    with suppress(ValueError, RecursionError, YAMLError):
+    with suppress(ValueError, YAMLError):
         return parse_first_document(decode_text(output))
     return None
 

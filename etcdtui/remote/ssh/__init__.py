@@ -2,6 +2,6 @@
 
 import sys
 
-# paramiko loads invoke only for "Match exec", which ``paramiko_internals`` runs itself. This entry makes that
+# paramiko loads invoke only for "Match exec", which ssh evaluates for etcdtui. This entry makes that
 # optional import fail, which saves more than a third of the time that paramiko takes to load.
 sys.modules.setdefault("invoke", None)  # type: ignore[arg-type]

@@ -2,16 +2,17 @@
 
 Hashed names, lists, ``[host]:port``, wildcards, negation, ``@revoked`` and ``@cert-authority`` are supported.
 Host keys are compared strictly, and only ``trust_host_key`` adds one.
+``paramiko.HostKeys`` is not used, because it knows neither wildcards nor those two markers.
 """
 
 from __future__ import annotations
 
 import base64
 import binascii
-import codecs
 import errno
 import hashlib
 import hmac
+import json
 import os
 import re
 import shlex
@@ -220,7 +221,7 @@ def trust_host_key(unknown: HostKeyUnknown, file: Path) -> None:
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         descriptor = os.open(file, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
         with os.fdopen(descriptor, "r+b") as handle:
-            if handle.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
+            if json.detect_encoding(handle.read(4)).startswith("utf-16"):
                 raise OSError(errno.EINVAL, "it is saved as UTF-16, which ssh does not read")
             size = handle.seek(0, os.SEEK_END)
             separator = b""

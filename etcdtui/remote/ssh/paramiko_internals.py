@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import queue
 import socket
-import subprocess
 import threading
 import time
 import zlib
@@ -12,7 +11,6 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from types import SimpleNamespace
 
 import paramiko
 from paramiko import common
@@ -258,21 +256,3 @@ class SocketAgent(AgentSSH):
 
     def close(self) -> None:
         self._close()  # type: ignore[attr-defined]
-
-
-def isolate_match_exec() -> None:
-    """Run the ``Match exec`` commands of ssh_config without a terminal and with a timeout.
-
-    paramiko would run them through invoke, with our keyboard and screen and no timeout.
-    """
-
-    def run(command: str, **_: object) -> SimpleNamespace:
-        try:
-            result = subprocess.run(
-                command, shell=True, stdin=subprocess.DEVNULL, capture_output=True, timeout=5.0
-            )
-        except subprocess.TimeoutExpired:
-            return SimpleNamespace(ok=False)
-        return SimpleNamespace(ok=result.returncode == 0)
-
-    paramiko.config.invoke = SimpleNamespace(run=run)  # type: ignore[attr-defined]

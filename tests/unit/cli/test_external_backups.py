@@ -36,6 +36,7 @@ from etcdtui.procedures.backup.local_backups import ReadProgress, require_local_
 from etcdtui.procedures.restore import selection
 from etcdtui.procedures.restore.acceptance import list_restore_risks
 from etcdtui.stores import archive
+from etcdtui.stores.archive import unpack_archive
 from tests.support.backups.local_backups import make_reproducible_resources_archive, write_local_copy
 from tests.support.backups.snapshot_files import (
     PAGE_SIZE,
@@ -471,6 +472,21 @@ def test_oversized_truncated_or_damaged_packed_backup_is_reported(form, tmp_path
 @parametrize_by_tier("name", [SNAPSHOT, "download", "etcd.db.xz"], quick=[0])
 def test_compression_is_recognised_by_content(name, tmp_path, capsys):
     assert run_verify(capsys, write_snapshot_file(tmp_path, gzip.compress(GOOD), name))[0] == 0
+
+
+def test_compressed_file_that_is_no_database_is_refused_before_its_end(tmp_path, capsys):
+    path = tmp_path / "zeros.db.gz"
+    path.write_bytes(gzip.compress(bytes(1 << 20)) * 8 + b"damage that is never reached")
+    assert main.main(["extract", str(path)]) == 2
+    assert "zeros.db.gz contains no readable snapshot: meta page 0 is all zeros" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("start", [b"", bytes(100)], ids=["intact", "first meta page damaged"])
+def test_long_compressed_database_with_a_valid_meta_page_is_unpacked_whole(start, tmp_path):
+    content = start + GOOD[len(start) :] + bytes(3 << 20)
+    (tmp_path / "long.db.gz").write_bytes(gzip.compress(content, 1))
+    with unpack_archive(tmp_path / "long.db.gz", lambda _: True) as directory:
+        assert (directory / "long.db").read_bytes() == content
 
 
 @parametrize_by_tier("plain", [{}, PAIR], quick=[0])

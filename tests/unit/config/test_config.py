@@ -405,3 +405,20 @@ def test_huge_file_is_refused_without_reading_all_of_it(tmp_path):
         large.truncate(8 << 30)
     with pytest.raises(ConfigError, match="larger than 4 MiB"):
         clusters.load_config(tmp_path / "snapshot.db")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "x = " + "[" * 5000 + "]" * 5000,
+        "x = " + "{a = " * 5000 + "1" + "}" * 5000,
+        "x = " + ("{" + "a." * 50 + "a = ") * 50 + "1" + "}" * 50,
+        "a." * 30_000 + "a = 1",
+        "[" + "'a' . \"b\"." * 30_000 + "a]",
+    ],
+    ids=["arrays", "inline tables", "dotted keys in inline tables", "dotted key", "quoted header"],
+)
+def test_deep_nesting_is_refused_with_the_name_of_the_file(tmp_path, text):
+    (tmp_path / "deep.toml").write_text(text)
+    with pytest.raises(ConfigError, match=r"deep\.toml is nested too deeply"):
+        clusters.load_config(tmp_path / "deep.toml")

@@ -63,13 +63,17 @@ def test_saved_form_gives_the_same_server_and_token(tmp_path, form):
     api.close()
 
 
-@pytest.mark.parametrize("token", ["2024-01-01", "12:30", "=", "007", "no"])
+@pytest.mark.parametrize("token", ["2024-01-01", "12:30", "=", "1.10", "007", "no", "True"])
 def test_unquoted_text_keeps_its_spelling(tmp_path, token):
-    """kubectl refuses the last two, which released versions accepted."""
-    assert read(tmp_path, TEXT.replace("secret", token)).users["u"].values == {"token": token}
+    """kubectl refuses the last four."""
+    config = read(tmp_path, TEXT.replace("secret", token).replace(": x\n", f": {token}\n"))
+    assert config.users["u"].values == {"token": token}
+    assert [config.current_context, *config.contexts] == [token, token]
 
 
-@pytest.mark.parametrize(("word", "expected"), [("n", False), ("False", False), ("y", True), ("true", True)])
+@pytest.mark.parametrize(
+    ("word", "expected"), [("n", False), ("False", False), ("'false'", False), ("y", True), ("true", True)]
+)
 def test_boolean_is_read_in_each_spelling(tmp_path, word, expected):
     text = TEXT.replace("6443\n", f"6443\n    insecure-skip-tls-verify: {word}\n")
     assert read(tmp_path, text).clusters["c"].values["insecure-skip-tls-verify"] is expected
@@ -78,15 +82,24 @@ def test_boolean_is_read_in_each_spelling(tmp_path, word, expected):
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        (TEXT.replace("6443\n", "6443\n    insecure-skip-tls-verify: 'false'\n"), "must be true or false"),
+        (TEXT.replace("6443\n", "6443\n    insecure-skip-tls-verify: maybe\n"), "must be true or false"),
         (TEXT.replace("    ", "\t"), "line 8: .* spaces instead of tabs"),
         (f"{TEXT}\0", "control characters"),
         ("users: *secret", "line 1: found an undefined alias"),
         ("users: [secret]", "users are not a list of named entries"),
         ("secret", "structure of a kubeconfig"),
-        ("[" * 100_000, "nested too deeply|nesting depth"),  # newer versions of libyaml have a limit
+        ("[" * 100_000, "nested more than 100|nesting depth"),  # newer versions of libyaml have a limit
+        (
+            "".join(f"x{n}: &a{n + 1} [*a{n}]\n" for n in range(200)).replace("*a0", "a"),
+            "nested more than 100",
+        ),
+        (
+            "".join(f"x{n}: &a{n + 1} [*a{n},*a{n}]\n" for n in range(40)).replace("*a0", "a"),
+            "aliases repeat",
+        ),
+        ("current-context: [secret]", "current-context is not a name"),
     ],
-    ids=range(7),
+    ids=range(10),
 )
 def test_invalid_file_is_refused_with_the_cause_and_without_its_content(tmp_path, text, expected):
     with pytest.raises(ConfigError, match=expected) as caught:

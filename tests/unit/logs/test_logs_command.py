@@ -20,6 +20,7 @@ from etcdtui.cli.main import main
 from etcdtui.etcd.logs import json_records
 from etcdtui.monitoring.logs import saved_file, saved_logs
 from etcdtui.monitoring.saved import archives, search
+from etcdtui.openshift.logs.saved_layout import SavedLog
 from tests.support.logs.sample_lines import (
     add_runtime_time,
     generate_busy_log,
@@ -84,8 +85,9 @@ def test_must_gather_is_merged_by_time_and_selected_by_node_and_source(must_gath
         gzip.compress(TEXT.encode(), mtime=0),
         TEXT.encode("utf-8-sig"),
         TEXT.replace("\n", "\r\n").encode("utf-16"),
+        bytes(100) + b"\n" + TEXT.encode(),
     ],
-    ids=["plain", "gzip", "byte order mark", "PowerShell"],
+    ids=["plain", "gzip", "byte order mark", "PowerShell", "truncated while open"],
 )
 def test_summary_is_the_same_however_the_file_was_saved(content, tmp_path, capsys):
     (tmp_path / "node.log").write_bytes(content)
@@ -322,3 +324,15 @@ def test_directory_that_was_not_searched_to_its_end_gets_a_notice(must_gather, c
     directories = [directory for directory, _, _ in os.walk(must_gather)]
     monkeypatch.setattr(search, "MAX_SEARCHED_DIRECTORIES", len(directories) - 1)
     assert "were searched" in read_lines(capsys, "--from", must_gather, code=1)[-1]["message"]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_end_of_a_long_log_is_decoded_by_the_byte_order_mark_at_its_start(encoding, tmp_path):
+    def read_tail(content: bytes) -> list[Any]:
+        (tmp_path / "node.log").write_bytes(content)
+        return saved_file.SavedFileParser(SavedLog(tmp_path / "node.log", "node"), None).parse_tail()
+
+    expected = [entry.at for entry in read_tail(TEXT.encode())]
+    entries = read_tail(f"\ufeff{TEXT * 300}".encode(encoding))
+    assert expected and [entry.at for entry in entries[-len(expected) :]] == expected
+    assert len(entries) < 300 * len(expected)

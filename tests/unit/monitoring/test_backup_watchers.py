@@ -513,7 +513,7 @@ class TestManifestParsing:
             (b"", "is not valid JSON"),
             (b"\xff\xfe{", "is not valid JSON"),
             (b"[" * 100_000, "is not valid JSON"),
-            (b"[]", "it must be an object"),
+            (b"[]", "Expected `object`, got `array`"),
             (b'{"schema": 9}', "has schema 9"),
             (b" " * (MAX_MANIFEST_BYTES + 1), "far too large"),
         ],

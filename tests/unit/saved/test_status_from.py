@@ -225,7 +225,7 @@ def test_truncated_archive_is_judged_as_far_as_it_was_read(gather, tmp_path, rea
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        ("a: &x [1]\nb: *x", "aliases"),
+        (f"a: &x {'x' * 20_000}\nb: [{'*x,' * 1000}]", "aliases repeat"),
         ("a: " + "[" * 500 + "]" * 500, "nested more than"),
         ("[" * 100_000, "not valid JSON"),
         ("a: b: secret-text", "not valid YAML near line 1"),

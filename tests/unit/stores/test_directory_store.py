@@ -125,8 +125,10 @@ def test_share_that_the_system_has_configured_must_be_mounted(tmp_path, monkeypa
 def test_share_that_was_mounted_by_hand_is_missed_until_its_record_is_removed(
     tmp_path, store_dir, monkeypatch
 ):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+
     def list_store():
-        return DirectorySettings(store_dir).open("nas", {"XDG_STATE_HOME": str(tmp_path)}).list()
+        return DirectorySettings(store_dir).open("nas", {}).list()
 
     with monkeypatch.context() as patch:
         patch.setattr(os.path, "ismount", lambda path: path in (store_dir, Path("/")))

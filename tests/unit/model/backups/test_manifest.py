@@ -24,29 +24,34 @@ def test_manifest_survives_a_json_round_trip():
     assert manifest_from_json(json.loads(json.dumps(manifest_to_json(bare)))) == bare and not bare.is_good
 
 
+def test_manifest_of_another_schema_is_refused():
+    with pytest.raises(BadManifest, match="has schema 2"):
+        manifest_from_json({**manifest_to_json(FULL_MANIFEST), "schema": 2})
+
+
 @pytest.mark.parametrize(
     ("field_path", "value", "expected"),
     [
-        (["schema"], 2, "has schema 2"),
-        (["schema"], "1", "schema must be a whole number"),
-        (["taken"], "yesterday", "taken must be a time"),
-        (["taken"], "2026-11-23T02:00:04", "taken must include a time zone"),
-        (["snapshot", "sha256"], "A" * 64, "snapshot.sha256 must be 64 hexadecimal digits"),
-        (["snapshot", "size"], -1, "snapshot.size must be a whole number"),
-        (["snapshot", "size"], True, "snapshot.size must be a whole number"),
-        (["snapshot", "name"], "../x", "snapshot.name must be a file name"),
-        (["snapshot"], None, "snapshot must be an object"),
-        (["cluster", "members"], {}, "cluster.members must be a list"),
-        (["cluster", "members", 0, "id"], "", "cluster.members[0].id is empty"),
-        (["cluster", "members", 0, "learner"], 1, "cluster.members[0].learner must be true or false"),
-        (["cluster", "cluster_id"], "xyz", "cluster.cluster_id must be up to 16 hexadecimal digits"),
-        (["checks", 0, "outcome"], "good", "checks[0].outcome must be one of ok, failed"),
-        (["resource_revisions", "etcd"], "9", "resource_revisions.etcd must be a whole number"),
-        (["versions", "etcd"], 3.5, "versions.etcd must be a string"),
-        (["copies", 1, "encrypted"], {}, "copies[1].encrypted must be a list"),
-        (["copies", 1, "encrypted", 0, "sha256"], "x", "copies[1].encrypted[0].sha256 must be 64"),
-        (["surprise"], 1, "surprise is not a known field"),
-        (["keys", "dead"], 1, "keys.dead is not a known field"),
+        (["schema"], "1", "$.schema"),
+        (["taken"], "yesterday", "$.taken"),
+        (["taken"], "2026-11-23T02:00:04", "$.taken"),
+        (["snapshot", "sha256"], "A" * 64, "$.snapshot.sha256"),
+        (["snapshot", "sha256"], "a" * 64 + "\n", "$.snapshot.sha256"),
+        (["snapshot", "size"], -1, "$.snapshot.size"),
+        (["snapshot", "size"], True, "$.snapshot.size"),
+        *((["snapshot", "name"], name, "$.snapshot.name") for name in ("../x", "..", ".", "", "a\\b", "a\0")),
+        (["snapshot"], None, "$.snapshot"),
+        (["cluster", "members"], {}, "$.cluster.members"),
+        (["cluster", "members", 0, "id"], "", "$.cluster.members[0].id"),
+        (["cluster", "members", 0, "learner"], 1, "$.cluster.members[0].learner"),
+        (["cluster", "cluster_id"], "xyz", "$.cluster.cluster_id"),
+        (["checks", 0, "outcome"], "good", "$.checks[0].outcome"),
+        (["resource_revisions", "etcd"], "9", "$.resource_revisions"),
+        (["versions", "etcd"], 3.5, "$.versions.etcd"),
+        (["copies", 1, "encrypted"], {}, "$.copies[1].encrypted"),
+        (["copies", 1, "encrypted", 0, "sha256"], "x", "$.copies[1].encrypted[0].sha256"),
+        (["surprise"], 1, "unknown field `surprise`"),
+        (["keys", "dead"], 1, "unknown field `dead` - at `$.keys`"),
     ],
 )
 def test_invalid_field_is_named_in_the_error(field_path, value, expected):
@@ -63,7 +68,7 @@ def test_invalid_field_is_named_in_the_error(field_path, value, expected):
 def test_missing_field_is_named_in_the_error():
     document = manifest_to_json(FULL_MANIFEST)
     for key in document:
-        with pytest.raises(BadManifest, match=f"{key} is missing"):
+        with pytest.raises(BadManifest, match=f"missing required field `{key}`"):
             manifest_from_json({name: value for name, value in document.items() if name != key})
 
 

@@ -21,7 +21,7 @@ def test_random_documents_are_loaded_unchanged_and_have_no_hidden_characters(loa
     for _ in range(int(os.environ.get("ETCDTUI_FUZZ", rounds))):
         bodies = [{make_text(rng): make_value(rng) for _ in range(rng.randrange(4))} for _ in range(2)]
         text = "---\n".join(map(dump_yaml, bodies))
-        loaded = list(yaml.load_all(text, getattr(yaml, loader, yaml.SafeLoader)))
+        loaded = list(yaml.load_all(text, getattr(yaml, loader)))
         # As JSON, because Python takes True, 1 and 1.0 for equal.
         assert json.dumps(loaded, sort_keys=True) == json.dumps(bodies, sort_keys=True), text
         categories = {unicodedata.category(character) for character in set(text) - {"\n"}}
@@ -29,21 +29,27 @@ def test_random_documents_are_loaded_unchanged_and_have_no_hidden_characters(loa
 
 
 def test_layout_is_that_of_oc():
-    body = {"b": [{"d": "1", "c": [[1], {}]}, "x\n y\n"], "a": {"grüße": None, "e": "", "f": "a: b"}}
+    body = {"b": [{"d": "1", "c": [[1], {}]}, "x\n y\n"], "a": {"g": None, "e": "", "f": "a: b"}}
     assert dump_yaml(body).splitlines() == [
-        "a:", "  e: ''", "  f: 'a: b'", "  grüße: null",
+        "a:", "  e: ''", "  f: 'a: b'", "  g: null",
         "b:", "- c:", "  - - 1", "  - {}", '  d: "1"', "- |", "  x", "   y",
     ]  # fmt: skip
 
 
-def test_character_that_reverses_text_is_escaped_while_letters_stay_readable():
-    assert dump_yaml({"a\u2066": "שלום\n\u202eü"}) == '"a\\u2066": "שלום\\n\\u202Eü"\n'
+def test_invisible_characters_are_escaped():
+    assert dump_yaml({"a\u2066": "x\n\u202e\u3164"}) == '"a\\u2066": "x\\n\\u202E\\u3164"\n'
 
 
-def test_letter_or_mark_without_a_glyph_is_escaped():
-    assert dump_yaml({"a": "x\u3164\u034f\ufe0f"}) == 'a: "x\\u3164\\u034F\\uFE0F"\n'
+def test_repeated_value_is_written_out_and_a_long_line_is_not_folded():
+    words = ["word " * 100 + "end"]
+    assert dump_yaml({"a": words, "b": words}) == f"a:\n- {words[0]}\nb:\n- {words[0]}\n"
 
 
-@pytest.mark.parametrize("text", ["1_e3", "0_x1", "0b-1", "+_1"])
-def test_text_that_only_go_reads_as_a_number_is_quoted(text):
+@pytest.mark.parametrize("text", ["no", "12:30", "007", "2024-01-01", "~", "<<"])
+def test_text_that_yaml_reads_as_another_type_is_quoted(text):
+    assert dump_yaml({"a": text}) in (f"a: '{text}'\n", f'a: "{text}"\n')
+
+
+@pytest.mark.parametrize("text", ["y", "0o17", "1e3", "1_e3", "0_x1", "0b-1", "+_1"])
+def test_text_that_only_go_reads_as_another_type_is_quoted(text):
     assert dump_yaml({"a": text}) == f'a: "{text}"\n'

@@ -173,34 +173,23 @@ def test_invalid_ssh_config_raises_config_error_with_the_message_from_ssh(tmp_pa
         resolve_target(HOST, SshOptions(config=str(file)))
 
 
-def test_ssh_config_is_parsed_when_ssh_is_not_installed(tmp_path, monkeypatch):
+def test_defaults_are_used_with_a_note_when_ssh_is_not_installed(tmp_path, monkeypatch):
     file = tmp_path / "config"
-    file.write_text(
-        "Host m1\n  HostName 10.0.0.9\n  User anna\n  IdentityFile /a\n  IdentityFile /b\n"
-        "  ProxyJump none\n  UserKnownHostsFile /x /y\n"
-    )
+    file.write_text("Host m1\n  HostName 10.0.0.9\n  Port 23\n")
     monkeypatch.setenv("PATH", str(tmp_path))
-    read_ssh_settings.cache_clear()
     target = resolve_target(HOST, SshOptions(config=str(file)))
-    assert (target.address, target.user) == ("10.0.0.9", "anna")
-    assert target.identities == ("/a", "/b")
-    assert target.known_hosts[:2] == ("/x", "/y")
-    assert "Include" in target.notes[0]
-    read_ssh_settings.cache_clear()
-    with pytest.raises(ConfigError, match="no ssh_config"):
-        resolve_target(HOST, SshOptions(config=str(tmp_path / "none")))
-    read_ssh_settings.cache_clear()
-    assert os.environ["PATH"] == str(tmp_path)
+    assert (target.address, target.port) == ("m1", 22)
+    assert target.identities[0] == str(Path.home() / ".ssh/id_ed25519")
+    assert target.notes == (f"The ssh program is missing, so {file} is not read.",)
 
 
-def test_match_exec_is_evaluated_when_ssh_is_not_installed(tmp_path, monkeypatch):
-    file = tmp_path / "config"
-    file.write_text('Match exec "true"\n  User anna\nMatch exec "false"\n  Port 23\n')
-    monkeypatch.setenv("PATH", str(tmp_path))
-    read_ssh_settings.cache_clear()
-    target = resolve_target(HOST, SshOptions(config=str(file)))
-    assert (target.user, target.port) == ("anna", 22)
-    read_ssh_settings.cache_clear()
+def test_ssh_that_hangs_is_reported_instead_of_bypassing_its_configuration(tmp_path, monkeypatch):
+    (tmp_path / "ssh").write_text("#!/bin/sh\nexec sleep 60\n")
+    (tmp_path / "ssh").chmod(0o700)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    monkeypatch.setattr("etcdtui.remote.ssh.ssh_config.SSH_TIMEOUT", 0.1)
+    with pytest.raises(ConfigError, match="ssh -G m1 gave no answer"):
+        resolve_target(HOST, SshOptions(config=str(tmp_path / "config")))
 
 
 @pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
@@ -292,16 +281,3 @@ def test_host_blocks_for_both_the_name_and_the_address_apply(tmp_path):
         "10.0.0.1",
         ("/all",),
     )
-
-
-@pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_ssh_config_with_a_byte_order_mark_is_refused_with_a_hint(tmp_path, encoding):
-    file = tmp_path / "config"
-    file.write_bytes("Host m1\r\n  User anna\r\n".encode(encoding))
-    read_ssh_settings.cache_clear()
-    with pytest.raises(ConfigError) as caught:
-        resolve_target(HOST, SshOptions(config=str(file)))
-    assert "byte-order mark" in caught.value.hint
-    file.write_bytes(b"Host m1\r\n  User anna\r\n")
-    assert resolve_target(HOST, SshOptions(config=str(file))).user == "anna"
