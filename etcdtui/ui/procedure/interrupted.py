@@ -90,7 +90,7 @@ class InterruptedRuns:
         if run.takeover_phrase:
             return _Offer(run)
         if self.app.cluster.read_only:
-            return _Offer(run, refusal="To resume it, start etcdtui without --read-only.")
+            return _Offer(run, refusal=run.other_step or "To resume it, start etcdtui without --read-only.")
         try:
             plan = DisplayedRun(self.procedures.resume(run), self.app.clock, interruption=run)
             for event in self.procedures.list_completed_steps(run):
@@ -187,9 +187,11 @@ class InterruptedRuns:
         def handle_reason(reason: str | None) -> None:
             if reason:
                 notice = "The files that it moved stay where they are. Use :undo to move them back."
-                self._abandon(run, reason, notice if run.can_undo else "")
+                tasks = "Press J for the tasks that remain." if run.abandoned_work.remaining_steps else ""
+                self._abandon(run, reason, f"{notice if run.can_undo else ''} {tasks}".strip())
 
-        self.app.push_screen(ReasonScreen("Why abandon it?", run.message), handle_reason)
+        notes = (run.abandoned_work.hosts_to_keep_off, run.abandoned_work.remaining_steps)
+        self.app.push_screen(ReasonScreen("Why abandon it?", run.message, notes), handle_reason)
 
     def _abandon(self, run: InterruptedRun, reason: str, notice: str) -> None:
         def report_abandoned(_: object) -> None:
