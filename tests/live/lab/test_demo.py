@@ -13,9 +13,8 @@ from etcdtui.config import clusters
 from etcdtui.drill.demo import Demo
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.journal.writer import Journal
-from tests.bench.launch import make_environment
-from tests.bench.terminal import TerminalProgram
 from tests.live.labs import Lab, acquire_lab_slot
+from tests.support.terminal import TerminalProgram, make_environment
 from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
