@@ -15,7 +15,7 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
@@ -245,13 +245,6 @@ def is_fully_written(target: Path) -> bool:
         if part_path.samefile(target):
             part_path.unlink()
     return target.exists()
-
-
-def get_xdg_directory(variable: str, fallback: str, environ: Mapping[str, str] = os.environ) -> Path:
-    """Return etcdtui's directory below the one in ``variable``, or else below ``fallback`` in the home."""
-    configured = environ.get(variable)
-    base = Path(configured) if configured and os.path.isabs(configured) else Path.home() / fallback
-    return base / "etcdtui"
 
 
 def ensure_private_directory(directory: Path) -> None:

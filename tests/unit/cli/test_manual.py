@@ -291,7 +291,7 @@ def test_documented_configuration_options_match_the_code():
     undocumented_options = {
         name
         for name in known_options
-        - {"discover", "former_names", "api_cluster", "released_name", "flags_name", "other_directories"}
+        - {"discover", "former_names", "api_cluster", "unqualified_name", "flags_name", "other_directories"}
         - {"entry_directory", "host_minimum"}
         if not re.search(rf"\b{name}\b", manual_text)
     }
