@@ -137,7 +137,8 @@ def test_adopted_run_is_listed_under_the_current_cluster_name(header, tmp_path):
     run_id = write_run(tmp_path, header)
     operations = open_cluster(tmp_path, "prod.invalid", None)
     operations.adopt(run_id)
-    assert [(run.id, run.cluster) for run in operations.list_interrupted_runs()] == [(run_id, "prod.invalid")]
+    assert [(run.id, run.cluster) for run in operations.list_runs()] == [(run_id, "prod.invalid")]
+    assert operations.get_interruption(run_id).id == run_id
 
 
 def write_finished_run(state, header):
