@@ -402,6 +402,7 @@ class Goal:
     usual_seconds: float = 0.0
     alternatives: str = ""  # a sentence about what to do instead of waiting longer
     polls: PollScope = PollScope.EVERYTHING  # before each check
+    needs_pod: bool = True  # a static pod must start or a member must vote for it, so it uses ``watch_pods``
 
 
 @dataclass(frozen=True, slots=True)

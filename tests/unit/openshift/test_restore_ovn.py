@@ -15,6 +15,7 @@ from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import make_healthy_view
+from tests.support.ordering import assert_in_order
 from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.restore.sandbox import FakeReporter
@@ -118,9 +119,9 @@ def test_unknown_release_is_planned_with_ovn_steps_but_never_guessed():
 def test_ovn_steps_run_after_etcd_starts_and_before_it_is_redeployed():
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     keys = [ovn_step.key for ovn_step in restore_plan.steps]
-    for node in restore_plan.decision.stopped_nodes:
-        assert keys.index("ovn") < keys.index(f"ovn {node.host}") < keys.index("ovn workers")
-    assert keys.index("etcd") < keys.index("ovn") and keys.index("ovn workers") < keys.index("redeploy etcd")
+    recovery, *others = (restore_plan.decision.recovery, *restore_plan.decision.reachable_others)
+    per_host = (f"ovn {m.host}" for m in (recovery, *others))
+    assert_in_order(keys, "etcd", "ovn", *per_host, "ovn workers", "redeploy etcd")
 
 
 def test_node_step_deletes_databases_restarts_services_and_recreates_the_pod():

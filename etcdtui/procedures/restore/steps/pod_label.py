@@ -43,7 +43,7 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         host=node.host,
         prechecks=(make_host_identity_check(node),),
         already_done=check_pod_label(decision),
-        goal=Goal(check_pod_label(decision), timeout=10.0, polls=PollScope.NOTHING),
+        goal=Goal(check_pod_label(decision), timeout=10.0, polls=PollScope.NOTHING, needs_pod=False),
         polls=PollScope.MEMBERS,
         estimate=5.0,
         skippable=False,

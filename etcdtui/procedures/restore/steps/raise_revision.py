@@ -114,7 +114,7 @@ def make_read_caches_step(decision: RestoreTargets) -> Step:
         key=CACHES_STEP_KEY,
         title="Check the API servers' revision",
         explanation="The restored etcd must start above it, even if no database has it any more.",
-        goal=Goal(read_caches, polls=PollScope.NOTHING),
+        goal=Goal(read_caches, polls=PollScope.NOTHING, needs_pod=False),
     )
 
 

@@ -105,6 +105,7 @@ def _make_choice_step() -> Step:
             _choose_cleanup,
             API_ANSWER_TIMEOUT,
             alternatives=f"If you skip this, follow {OPENSHIFT_DOC_TITLE} for OVN-Kubernetes yourself.",
+            needs_pod=False,
         ),
         permissions=(make_permission("get", ovn.NETWORK_PATH), make_permission("get", CLUSTER_VERSION_PATH)),
     )
@@ -270,7 +271,7 @@ def _make_ovn_workers_step(decision: RestoreDecision) -> Step:
         f"Run the command where ssh can reach them and {recovery.host}.",
         action=ManualTask(argv=("sh", "-c", command)),
         already_done=check,
-        goal=Goal(check, POD_READY_TIMEOUT),
+        goal=Goal(check, POD_READY_TIMEOUT, needs_pod=False),
     )
 
 

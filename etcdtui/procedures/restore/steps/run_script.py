@@ -148,7 +148,7 @@ def make_safety_copy_step(decision: RestoreTargets) -> Step:
         prechecks=(make_host_identity_check(recovery),),
         already_done=check_safety_copy(decision),
         polls=PollScope.MEMBERS,
-        goal=Goal(check_safety_copy(decision), timeout=10.0, polls=PollScope.NOTHING),
+        goal=Goal(check_safety_copy(decision), timeout=10.0, polls=PollScope.NOTHING, needs_pod=False),
         cancel_note=f"The copy stops; {data_directory} stays as it is.",
         skippable=False,
         estimate=5.0 + decision.data_size / COPY_BYTES_PER_SECOND,
@@ -198,7 +198,10 @@ def make_restore_script_steps(
             already_done=check_restored_etcd_started(decision),
             cancel_note=describe_script_cancellation(),
             goal=Goal(
-                check_script_completed(decision, "cluster-restore.sh"), timeout=1.0, polls=PollScope.NOTHING
+                check_script_completed(decision, "cluster-restore.sh"),
+                timeout=1.0,
+                polls=PollScope.NOTHING,
+                needs_pod=False,
             ),
             polls=PollScope.MEMBERS,
             skippable=False,

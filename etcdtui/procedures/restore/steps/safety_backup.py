@@ -106,7 +106,7 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
         host=node.host,
         prechecks=(make_host_identity_check(node),),
         skip_if=_check_backup_impossible(decision, node),
-        goal=Goal(check_fresh_backup_taken(decision, node), timeout=10.0),
+        goal=Goal(check_fresh_backup_taken(decision, node), timeout=10.0, needs_pod=False),
         cancel_note=f"The script stops. What it left in {directory} is not a usable backup.",
         estimate=10.0 + fresh.size / BACKUP_BYTES_PER_SECOND,
         changes=(StepChange(f"a fresh backup is in {directory}", host=node.host),),

@@ -96,7 +96,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
             replace(
                 confirm_step,
                 make_gate=make_current_undo_gate(restore, outlook),
-                goal=Goal(warn_about_images(targets), polls=PollScope.NOTHING),
+                goal=Goal(warn_about_images(targets), polls=PollScope.NOTHING, needs_pod=False),
             ),
             *make_stop_pods_steps(targets),
             make_stop_containers_step(targets),
