@@ -67,7 +67,7 @@ class ClusterJournal(Journal):
         """
         config = self._config
         flags = ["--cluster", config.name]
-        if config.released_name:
+        if config.unqualified_name:
             flags = _list_flags(config)
         args = ("resume", run.id, "--adopt")
         return choose_wording(ShellCommand(shlex.join(("etcdtui", *flags, *args))), format_cli_command(*args))
