@@ -64,12 +64,6 @@ class TerminalProgram:
     def pid(self) -> int:
         return self.process.pid
 
-    @property
-    def bytes_written(self) -> int:
-        """Number of bytes written so far."""
-        with self._changed:
-            return sum(len(data) for _, data in self._blocks)
-
     def send(self, keys: str) -> float:
         """Press keys and return the monotonic time just before. Does nothing if the program has exited."""
         now = time.monotonic()

@@ -1,11 +1,13 @@
 """Every release has fixtures of all that it stores. See "Making a release" in tests/README.md."""
 
+import gzip
 import json
 import re
 
 import pytest
 
 from etcdtui import __version__
+from etcdtui.model.backups.manifest import manifest_from_json, manifest_to_json
 from etcdtui.procedures.journal.reader import read_record
 from tests.support.records import RELEASED, read_released_headers
 from tests.support.releases import COMMIT_BY_RELEASE, ROOT
@@ -39,6 +41,14 @@ def test_release_has_records_of_the_main_procedures(release):
     assert "restore" in kinds
     kinds |= {header["procedure"] for header in read_released_headers(release)}
     assert kinds >= {"backup", "replace", "restore", "restore-undone"}
+
+
+@with_releases_since(0, 1)
+def test_manifest_of_a_release_opens_whole_as_that_of_a_verified_backup(release):
+    stored = json.loads(gzip.decompress((RELEASED / f"manifest-{release}.json.gz").read_bytes()))
+    manifest = manifest_from_json(stored)
+    assert manifest.is_good and manifest.is_identified and manifest.is_taken_by_etcdtui
+    assert stored.items() <= manifest_to_json(manifest).items()
 
 
 @with_releases_since(0, 5)
