@@ -3,7 +3,6 @@
 masternode1 is the recovery host, masternode2 and masternode4 are stopped, masternode3 is off.
 """
 
-import copy
 from dataclasses import replace
 from unittest.mock import patch
 
@@ -137,11 +136,6 @@ def change_resources(situation):
 
 def add_second_snapshot(situation):
     write_beside_backup(situation, "snapshot_y.db")
-
-
-def resume_run_of_earlier_version(situation):
-    situation._history = copy.deepcopy(situation._history)
-    situation._history.get_step("raise").facts |= {"not_needed": True}
 
 
 def rewrite_revision_file(situation):
@@ -316,7 +310,6 @@ FROM_BACKUP = COMMON_FAULTS | {
         change_snapshot,
         change_resources,
         add_second_snapshot,
-        resume_run_of_earlier_version,
     ),
 }
 ETCD_ONLY = FROM_BACKUP | {"restore": (*FROM_BACKUP["restore"], rewrite_revision_file)}

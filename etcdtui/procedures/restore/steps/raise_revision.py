@@ -273,7 +273,7 @@ def _raise_snapshot(
 def check_revision_raised(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the revision is as it was set. etcd's pod rewrites revision.json if it runs for a moment."""
     start = context.get_fact(step_keys.RAISE_REVISION, START_FACT)
-    if start is None or not decision.etcd_only:
+    if start is None:
         return CheckResult(True, "The restore does not depend on revision.json.")
     raft_index = fetch_host_report(context, find_host_view(context.view(), decision.recovery.host)).raft_index
     bump = revision_bump.compute_script_bump(decision, raft_index)

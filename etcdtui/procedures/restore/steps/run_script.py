@@ -166,7 +166,7 @@ def list_script_checks(decision: RestoreTargets) -> tuple[Check, ...]:
         make_host_identity_check(decision.recovery),
         check_no_installer(decision),
         check_safety_copy(decision),
-        check_revision_raised(decision),
+        *([check_revision_raised(decision)] if decision.etcd_only else []),
         check_pod_label(decision),
     )
 

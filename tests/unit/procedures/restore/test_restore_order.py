@@ -8,6 +8,7 @@ import pytest
 from tests.support.restore.builders import (
     list_step_keys,
     make_backup_copy,
+    make_move_back_plan,
     make_restore_plan,
     make_restore_survey,
     make_survivors,
@@ -59,6 +60,10 @@ QUORUM_SCRIPT = {
     "the script's pod is replaced": ("etcd", "usual pod", "end restore pod", "start usual pod", "usual etcd"),
     "nobody joins a pod that drops members": ("usual etcd", "guard off"),
 }
+MOVE_BACK = {
+    "no data is moved before the user agrees and all has stopped": ("begin", "stop *", "stopped", "aside *"),
+    "no etcd starts before all old data is back": ("aside *", "data *", "manifest *", "start pods", "quorum"),
+}
 
 
 def make_all_pods_plan():
@@ -75,8 +80,9 @@ def make_all_pods_plan():
             lambda: make_quorum_plan(make_quorum_survey(900, 950, 900)),
             EVERY_RESTORE | ETCD_ONLY | QUORUM_SCRIPT,
         ),
+        (lambda: make_move_back_plan(make_all_pods_plan().decision), MOVE_BACK),
     ],
-    ids=["all pods", "etcd only", "quorum script"],
+    ids=["all pods", "etcd only", "quorum script", "move back"],
 )
 def test_steps_keep_every_order_that_safety_needs(make_plan, orders):
     keys = list_step_keys(make_plan())
