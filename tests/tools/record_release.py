@@ -87,6 +87,11 @@ class LabRecorder:
         text = remove_machine_details(read_archive(archive)[str(VIEW_FILE)], self._home)
         (VIEWS / f"{name}.json.gz").write_bytes(gzip.compress(remove_host_details(text).encode(), mtime=0))
 
+    def save_manifest(self):
+        (path,) = self.lab.directory.glob("backups/*/*.manifest.json")
+        text = remove_machine_details(path.read_text(), self._home)
+        (RELEASED / f"manifest-{__version__}.json.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
+
     def run(self, *arguments, kill_after=""):
         return run_driver(ROOT, self.lab.config, self._state, *arguments, kill_after=kill_after)
 
@@ -129,6 +134,7 @@ def record_restore(home):
     with start_lab(home) as recorder:
         recorder.save_view("healthy")
         assert recorder.run("backup")["ending"] == "done"
+        recorder.save_manifest()
         run_lab_etcdctl(recorder.monitor, "put", "/wanted/after", "1")
         restore = recorder.save_killed_run("restore", after_step="etcd")
         recorder.save_view("restore-running")
