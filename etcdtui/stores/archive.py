@@ -188,7 +188,7 @@ class _Extraction:
             valid, problems = read_meta_pages(file)
         if not valid:
             raise DamagedDatabase(
-                f"{sanitize(self._archive.name)} contains no readable snapshot: {' '.join(problems)}",
+                f"There is no readable snapshot in {sanitize(self._archive.name)}. {' '.join(problems)}",
                 "Copy it again, or use another backup.",
             )
 

@@ -478,7 +478,7 @@ def test_compressed_file_that_is_no_database_is_refused_before_its_end(tmp_path,
     path = tmp_path / "zeros.db.gz"
     path.write_bytes(gzip.compress(bytes(1 << 20)) * 8 + b"damage that is never reached")
     assert main.main(["extract", str(path)]) == 2
-    assert "zeros.db.gz contains no readable snapshot: meta page 0 is all zeros" in capsys.readouterr().err
+    assert "no readable snapshot in zeros.db.gz. Meta page 0 is all zeros" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("start", [b"", bytes(100)], ids=["intact", "first meta page damaged"])
