@@ -8,6 +8,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, list_nodes_kept_off
 from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.procedure import ManualTask, Step
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.registry import rebuild_for_resume, rebuild_procedure
@@ -55,7 +56,7 @@ def describe_abandoned_work(run: RunRecord) -> AbandonedWork:
     steps = [
         step
         for step in procedure.steps[last_started:]
-        if step.action and not step.transient and not history.get_step(step.key).is_settled
+        if _is_task(step) and not history.get_step(step.key).is_settled
     ]
     # Until its data is replaced, a restore leaves nothing to finish: the old cluster has to start again.
     script = procedure.irreversible_step
@@ -65,3 +66,7 @@ def describe_abandoned_work(run: RunRecord) -> AbandonedWork:
     return AbandonedWork(
         keep_off, f"These tasks remain, and the cluster's next steps may not include them all: {titles}."
     )
+
+
+def _is_task(step: Step) -> bool:
+    return step.needs_condition or step.is_protective or isinstance(step.action, ManualTask)

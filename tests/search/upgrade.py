@@ -132,6 +132,10 @@ def _undo(world, run_id):
         world.log(f"refused: {error}")
         return False
     finished = Attendant(world, undo).attend()
+    if finished.ending is not Ending.DONE:  # this user stops at a wait that asks twice, as for a rollout
+        world.etcdtui.wait(LOCK_STALE_SECONDS + 30)
+        assert world.etcdtui.operations.advise_after_run(undo.procedure.id).kind is NextStepKind.RESUME
+        finished = Attendant(world, undo).attend(resumes=True)
     assert finished.ending is Ending.DONE, finished.message
     return True
 

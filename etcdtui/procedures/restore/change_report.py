@@ -6,6 +6,7 @@ The report uses only the run's record, so it works even when no host responds.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice
@@ -13,13 +14,12 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.procedures.abandoning import choose_key_instead_of_resuming
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
-from etcdtui.procedures.registry import rebuild_procedure
+from etcdtui.procedures.registry import rebuild_for_resume, rebuild_procedure
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import UNDO_KIND
 from etcdtui.procedures.restore.script_output import may_have_started_etcd
@@ -140,6 +140,7 @@ def advise_undoing() -> str:
 
 
 def _advise_finishing_undo(run: RunRecord) -> str:
-    if run.abandon_reason or choose_key_instead_of_resuming(run):
-        return cite_hint("Once this run is abandoned, plan the undo again", format_key(WriteKey.UNDO_RESTORE))
-    return cite_hint("Resume it to finish the undo", format_key(WriteKey.RESUME))
+    with suppress(NotAllowed):
+        if not run.abandon_reason and rebuild_for_resume(run):
+            return cite_hint("Resume it to finish the undo", format_key(WriteKey.RESUME))
+    return cite_hint("Once this run is abandoned, plan the undo again", format_key(WriteKey.UNDO_RESTORE))

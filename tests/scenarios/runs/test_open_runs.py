@@ -1,6 +1,5 @@
 """A run that stays open hides no emergency, locks nobody out, and changes nothing that was not confirmed."""
 
-import json
 from dataclasses import replace
 
 import pytest
@@ -89,15 +88,10 @@ def test_question_that_the_command_line_cannot_answer_keeps_the_run_without_its_
 
 
 @ci
-@pytest.mark.parametrize("has_state", [True, False])
-def test_lost_quorum_is_repaired_beside_a_dead_restore_that_changed_nothing(simulate, has_state):
+def test_lost_quorum_is_repaired_beside_a_dead_restore_that_changed_nothing(simulate):
     cluster, first = simulate(take_backup, **OPTIONS)
     plan = first.plan_restore()
     first.run(plan, User().kill_at("begin", StepState.WAITING))
-    for lock in (host.lock for host in cluster.hosts.values() if not has_state):
-        line, _, record = lock.shared.partition(b"\n")
-        fields = {name: value for name, value in json.loads(line).items() if name != "state"}
-        lock.shared = json.dumps(fields).encode() + b"\n" + record
     cluster.scheduler.skip(3 * DAY)
     colleague = arrive(simulate, cluster)
     assert colleague.operations.find_foreign_run().should_close

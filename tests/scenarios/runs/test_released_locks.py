@@ -10,16 +10,15 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
-from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.procedures import registry
+from etcdtui.procedures.abandoning import choose_key_instead_of_resuming
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
 from etcdtui.procedures.journal.reader import read_record
-from etcdtui.procedures.takeover.local_run import rebuild_shared_run
+from etcdtui.procedures.restore.change_report import list_changes
 from tests.sim.cluster import OPENSHIFT_ID
 from tests.sim.jobs import HostLock
-from tests.support.procedures.released_records import read_run_from_header
-from tests.support.records import RELEASED, read_released_headers
+from tests.support.records import RELEASED
 
 pytestmark = pytest.mark.tier("ci")
 LOCKS = sorted(RELEASED.glob("runs-*/*.lock"))
@@ -39,8 +38,19 @@ def list_keys(procedure):
     return [step.key for step in procedure.steps if step.key != "store outside"]
 
 
+def read_shared_record(cluster):
+    lock = next(host.lock for host in cluster.hosts.values())
+    return unpack_record(lock.shared.partition(b"\n")[2])
+
+
+def list_moves(run):
+    """Return from where to where the undo takes the files to have moved."""
+    moves = (f"{change.host} {change.path} {change.moved_to}" for change in list_changes(run) if change.path)
+    return [re.sub(r"/srv/lab/nodes/\w+", "", move) for move in moves]
+
+
 @pytest.mark.parametrize("path", LOCKS, ids=lambda path: f"{path.parent.name}-{path.stem}")
-def test_released_lock_is_respected_and_then_taken_over_with_the_steps_of_a_resume(simulate, path):
+def test_released_lock_is_respected_and_then_taken_over_with_its_version_and_changes(simulate, path):
     cluster, etcdtui = simulate()
     operations, shared = etcdtui.operations, read_shared_file(path)
     _run, _since, fields = path.read_text().strip().split(", ", 2)
@@ -54,13 +64,20 @@ def test_released_lock_is_respected_and_then_taken_over_with_the_steps_of_a_resu
     etcdtui.wait(LOCK_STALE_SECONDS)
     foreign, step_title = operations.find_foreign_run(), json.loads(shared.partition(b"\n")[0])["step"]
     assert step_title in foreign.message
-    derived_nodes = find_shared_run(etcdtui.monitor.view()).lock.progress.changed_nodes
-    plan = operations.resume(operations.take_over(foreign, foreign.takeover_phrase))
-    assert set(cluster.lock_holders.values()) == {plan.id}
-    assert derived_nodes == find_shared_run(etcdtui.wait(1)).lock.progress.changed_nodes
-    own_run = read_record(path.with_suffix(".jsonl"))
-    assert list_keys(plan) == list_keys(registry.rebuild_for_resume(own_run))
-    own, taken = build_history(own_run.entries), build_history(etcdtui.journal.read_run(plan.id).entries)
+    run = etcdtui.journal.read_run(operations.take_over(foreign, foreign.takeover_phrase).id)
+    assert set(cluster.lock_holders.values()) == {run.id}
+    own_run, record = read_record(path.with_suffix(".jsonl")), read_shared_record(cluster)
+    assert run.version == record.version == own_run.version
+    assert choose_key_instead_of_resuming(run) is choose_key_instead_of_resuming(own_run)
+    assert list_keys(run) == list_keys(own_run)
+    assert list(record.step_keys) == [step.key for step in run.steps]
+    # The first machine's journal goes on after the record that it sent to the hosts.
+    sent_at = unpack_record(shared.partition(b"\n")[2]).entries[-1].at
+    earlier_entries = tuple(entry for entry in own_run.entries if entry.at <= round(sent_at, 3))
+    assert list_moves(run) == list_moves(replace(own_run, entries=earlier_entries))
+
+    plan = registry.rebuild_procedure(run)
+    own, taken = build_history(own_run.entries), build_history(run.entries)
     earlier_steps = plan.steps[: [step.title for step in plan.steps].index(step_title)]
     keys = [step.key for step in earlier_steps if not step.local_until]
     assert keys
@@ -70,15 +87,3 @@ def test_released_lock_is_respected_and_then_taken_over_with_the_steps_of_a_resu
             own_step.statuses,
             *own_step.facts,
         )
-
-
-def test_takeover_accepts_reordered_and_replaced_steps_as_a_resume_does(simulate, tmp_path):
-    _, etcdtui = simulate()
-    header = next(h for h in read_released_headers("0.5.0") if any(s["key"] == "by hand" for s in h["steps"]))
-    run = read_run_from_header(header, tmp_path)
-    record = unpack_record(read_shared_file(LOCKS[0]).partition(b"\n")[2])
-    record = replace(
-        record, kind=run.kind, parameters=run.parameters, step_keys=list_keys(run), entries=(), acting=""
-    )
-    plan, _ = rebuild_shared_run(record, "restore-2", etcdtui.monitor)
-    assert list_keys(plan) == list_keys(registry.rebuild_for_resume(run)) != list_keys(run)

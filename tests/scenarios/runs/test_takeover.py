@@ -16,6 +16,8 @@ from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
 from etcdtui.procedures.engine.finished_runs import read_finished_runs
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.reports.history.run_entries import list_run_entries
+from etcdtui.procedures.reports.run_text import describe_next_step
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -105,7 +107,6 @@ def test_commands_in_the_record_are_not_run_and_the_first_machine_stays_out(simu
         ("/usr/local/bin/cluster-restore.sh", "/tmp/planted"),
         ('"stamp":"', '"stamp":"../'),
         pytest.param('"name":"snapshot', '"name":"../snapshot', marks=ci),
-        pytest.param('"step_keys":[', '"step_keys":["newer",', marks=ci),
         pytest.param('"kind":"restore"', '"kind":"prune"', marks=ci),
         pytest.param("{", "", marks=ci),
         pytest.param('"at":', '"at":9999999999', marks=ci),
@@ -141,6 +142,45 @@ def test_restore_that_was_taken_over_can_be_undone(simulate):
     second = arrive(simulate, cluster)
     second.complete(second.plan(UndoRequest(take_over(second).id, abandon=True)))
     assert cluster.hosts[NODE_1].is_etcd_running and not cluster.lock_holders
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [('"step_keys":[', '"step_keys":["other",'), pytest.param('"version":"', '"version":"0.8.0+', marks=ci)],
+)
+def test_restore_that_cannot_be_resumed_stays_so_after_two_takeovers_and_is_undone(simulate, old, new):
+    cluster, _ = simulate(lose_restore, **OPTIONS)
+    edit_records(cluster, lambda text: text.replace(old, new))
+    for _ in range(2):
+        colleague = arrive(simulate, cluster)
+        with pytest.raises(NotAllowed, match="cannot be resumed") as refusal:
+            take_over(colleague)
+        assert refusal.value.next_step.kind is NextStepKind.UNDO
+    (step,) = assess_cluster(colleague.wait(LOCK_STALE_SECONDS + 30)).next_steps
+    assert step.kind is NextStepKind.UNDO and f"Keep {NODE_2} and {NODE_3} off" in step.message
+    colleague.complete(
+        colleague.plan(UndoRequest(colleague.operations.find_restore_to_undo().id, abandon=True))
+    )
+    assert cluster.hosts[NODE_1].is_etcd_running and not cluster.lock_holders
+
+
+@ci
+@pytest.mark.parametrize("last_step", ["safe", step_keys.SCRIPT])
+def test_abandoned_restore_names_the_hosts_to_keep_off_and_the_tasks_after_its_script(simulate, last_step):
+    cluster, etcdtui = simulate(release="4.16", delays=SHORT_DELAYS)
+    etcdtui.take_backup()
+    inject(cluster, "off", NODE_2, NODE_3)
+    etcdtui.wait(60)
+    plan = etcdtui.plan_restore()
+    etcdtui.run(plan, User().kill_at(last_step, StepState.DONE))
+    etcdtui.start()
+    interruption = etcdtui.operations.get_interruption(plan.id)
+    work = interruption.abandoned_work
+    assert f"Keep {NODE_2} and {NODE_3} off" in work.hosts_to_keep_off
+    assert ("OVN" in work.remaining_steps) == bool(work.remaining_steps) == (last_step == step_keys.SCRIPT)
+    etcdtui.operations.abandon(interruption, "no time")
+    next_step = describe_next_step(etcdtui.journal.read_run(plan.id))
+    assert work.hosts_to_keep_off in next_step and work.remaining_steps in next_step
 
 
 @ci
