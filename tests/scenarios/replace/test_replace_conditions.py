@@ -100,10 +100,8 @@ def test_dead_learner_can_be_removed_although_the_operator_does_not_name_it(simu
 
 
 @CI
-def test_api_outage_during_the_rollout_after_the_removal_is_waited_out(simulate):
-    cluster, etcdtui = simulate(planned(CRASHING, "secrets"))
-    cluster.advance_until(lambda: cluster.operators.rollout.target)
-    etcdtui.wait(30)
+def test_api_outage_after_the_removal_is_waited_out(simulate):
+    cluster, etcdtui = simulate(planned(GONE, "secrets"))
 
     def interrupt_api():
         cluster.api.is_unreachable = True
@@ -111,7 +109,7 @@ def test_api_outage_during_the_rollout_after_the_removal_is_waited_out(simulate)
         cluster.api.is_unreachable = False
 
     user = make_user().at(
-        "redeploy", StepState.DONE, lambda: etcdtui.runtime.start_thread("outage", interrupt_api)
+        "machine old", StepState.WAITING, lambda: etcdtui.runtime.start_thread("outage", interrupt_api)
     )
     assert etcdtui.resume(etcdtui.prepared, user).ending is Ending.DONE
 

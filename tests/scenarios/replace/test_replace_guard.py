@@ -41,6 +41,7 @@ from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.operators import REAL_DELAYS
 from tests.support.clusters.api_facts import without_parts
+from tests.support.ordering import assert_in_order
 from tests.support.procedures.replacements import (
     CRASHING,
     OFF,
@@ -140,7 +141,8 @@ def test_guard_that_somebody_turned_off_is_turned_on_first_and_status_agrees(sim
     kinds = [step.kind for step in assess(etcdtui, 600).next_steps]
     assert kinds[0] is NextStepKind.GUARD
     outage, plan = watch_quorum(cluster), etcdtui.plan(REQUEST)
-    assert next(step.key for step in plan.steps if step.changes) == "guard on first" and plan.outage is None
+    assert_in_order(list_keys(plan), "guard on first", "take", "remove")
+    assert plan.outage is None
     etcdtui.complete(plan, make_user())
     assert_complete(cluster)
     assert not outage
