@@ -314,7 +314,7 @@ def lock_file(file: Path) -> Iterator[None]:
 
 def _try_lock(fd: int) -> bool:
     """Try to take the lock and return whether that worked. Always True on network shares without locks."""
-    try:
+    try:  # filelock would need a second file, whereas this locks the file or directory itself
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         return False

@@ -10,12 +10,14 @@ import shlex
 import unicodedata
 from collections.abc import Sequence
 from functools import lru_cache
+from typing import Literal
 
 from etcdtui.advice_text import Advice, ShellCommand
 
 MAX_TEXT_LENGTH = 400  # characters of untrusted text
 MAX_COMMAND_LENGTH = 20_000  # characters
 MAX_DAYS_WITH_HOURS = 9  # longer durations are shown in whole days
+_HOUR, _DAY = 3600, 86400  # seconds
 
 
 def sanitize(text: str, limit: int = MAX_TEXT_LENGTH) -> str:
@@ -79,23 +81,47 @@ def format_milliseconds(seconds: float | None) -> str:
 
 
 def format_duration(seconds: float | None) -> str:
-    """Format a duration in at most two units: 3 s, 14 min, 1 h 12 m, 3 d 4 h, 1094 d.
+    """Format a duration for a sentence, in at most two units: 3 seconds, 1 hour and 12 minutes, 1094 days."""
+    return "never" if seconds is None else _spell_duration(_round_duration(seconds))
 
-    The formats of humanize are too long for tables.
+
+@lru_cache(maxsize=256)  # every redraw formats the same durations
+def _spell_duration(seconds: int) -> str:
+    import humanize
+
+    unused_units = ("months", "years") if seconds >= 2 * _DAY else ("days", "months", "years")
+    return humanize.precisedelta(seconds, suppress=unused_units)
+
+
+def format_short_duration(seconds: float | None, precision: Literal["min", "s", "ms"] = "min") -> str:
+    """Format a duration for a table or a status line, where humanize is too long: 3 s, 1 h 12 m, 1094 d.
+
+    With the precision "s", the first hour keeps its seconds, as in 2 min 05 s. With "ms", the first minute
+    also keeps its fractions, as in 340 ms and 3.2 s.
     """
     if seconds is None:
         return "never"
+    if precision == "ms" and seconds < 60:
+        return f"{seconds * 1000:.0f} ms" if seconds < 1 else f"{seconds:.1f} s"
+    rounded = _round_duration(seconds)
+    if rounded < 60:
+        return f"{rounded} s"
+    if rounded < _HOUR:
+        return f"{rounded // 60} min" + ("" if precision == "min" else f" {int(seconds) % 60:02} s")
+    if rounded < 2 * _DAY:
+        hours, minutes = divmod(rounded // 60, 60)
+        return f"{hours} h {minutes} m" if minutes else f"{hours} h"
+    days, hours = divmod(rounded // _HOUR, 24)
+    return f"{days} d {hours} h" if hours else f"{days} d"
+
+
+def _round_duration(seconds: float) -> int:
+    """Round down to the smallest unit that matters at that length."""
     whole_seconds = max(0, int(seconds))
-    if whole_seconds < 60:
-        return f"{whole_seconds} s"
-    minutes, hours, days = whole_seconds // 60, whole_seconds // 3600, whole_seconds // 86400
-    if minutes < 60:
-        return f"{minutes} min"
-    if hours < 48:
-        return f"{hours} h {minutes % 60} m" if minutes % 60 else f"{hours} h"
-    if days <= MAX_DAYS_WITH_HOURS and hours % 24:
-        return f"{days} d {hours % 24} h"
-    return f"{days} d"
+    for limit, unit in ((60, 1), (2 * _DAY, 60), ((MAX_DAYS_WITH_HOURS + 1) * _DAY, _HOUR)):
+        if whole_seconds < limit:
+            return whole_seconds // unit * unit
+    return whole_seconds // _DAY * _DAY
 
 
 def format_number(number: int | None) -> str:

@@ -36,6 +36,7 @@ class Parser(argparse.ArgumentParser):
     """An argument parser that suggests the closest match for a mistyped command or option.
 
     argparse exits with 2 for bad arguments. Here 2 is a verdict, so this parser exits with 64.
+    It uses private names, because argparse has no public way to list the options for a suggestion.
     """
 
     commands: Mapping[str, object] = MappingProxyType({})

@@ -1,6 +1,6 @@
 """Compute latencies and rates from two scrapes of etcd's metrics page.
 
-The page has thousands of lines, and only the series below are parsed.
+The page has thousands of lines, and only the series below are parsed. prometheus_client would parse all.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Choose the proxy for a server, and connect through it. No message shows a proxy's password."""
+"""Choose the proxy for a server, and connect through it. No message shows a proxy's password.
+
+The rules for NO_PROXY are our own, because those of requests misread ports, address ranges and IPv6.
+"""
 
 from __future__ import annotations
 

@@ -28,7 +28,7 @@ from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift.json_values import dict_at, dicts_at, parse_timestamp, text_at
 from etcdtui.openshift.node_lists import MAX_NAME_LOOKUPS, GetList, fetch_by_name
 from etcdtui.openshift.tables import CELLS, TABLE_OPTION
-from etcdtui.text import format_duration, join_with_and, sanitize
+from etcdtui.text import format_short_duration, join_with_and, sanitize
 
 V1_PATH = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 V1BETA1_PATH = "/apis/certificates.k8s.io/v1beta1/certificatesigningrequests"
@@ -105,8 +105,8 @@ class CertificateRequest:
             subject = f" for “{sanitize(self.subject)}”"
         else:
             subject = ""
-        validity = f", valid for {format_duration(self.lifetime)}" if self.lifetime else ""
-        created = f", {format_duration(now - self.created)} ago" if self.created is not None else ""
+        validity = f", valid for {format_short_duration(self.lifetime)}" if self.lifetime else ""
+        created = f", {format_short_duration(now - self.created)} ago" if self.created is not None else ""
         names = f", with the names {_format_names(self.names)}" if self.names else ""
         headline = f"{sanitize(self.name)}: {sanitize(self.requestor)} requests {purpose}{subject}"
         return f"{headline}{names}{validity}{created}. It is {self.state}."

@@ -1,4 +1,7 @@
-"""Give boto etcdtui's rules for trust and proxies. It has no option for them, so this uses private names."""
+"""Give boto etcdtui's rules for trust and proxies. It has no option for them, so this uses private names.
+
+Its options ``verify`` and ``proxies`` would lose SOCKS, and address ranges in NO_PROXY.
+"""
 
 from __future__ import annotations
 

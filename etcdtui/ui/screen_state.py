@@ -13,7 +13,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.replace.judgement import RemovalJudgement
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 from etcdtui.ui.members.node_ref import (
     NodeRef,
     get_node_ref,
@@ -87,7 +87,7 @@ class ScreenState:
         """The PAUSED badge for page titles. It is empty unless the screen is paused."""
         if self.paused_seconds is None:
             return ()
-        return (" ", Role.PLAIN), (f" PAUSED {format_duration(self.paused_seconds)} ", Role.NOTICE)
+        return (" ", Role.PLAIN), (f" PAUSED {format_short_duration(self.paused_seconds)} ", Role.NOTICE)
 
     def find_node(self, ref: NodeRef | None) -> ClusterNode | None:
         return next((node for node in self.assessment.nodes if get_node_ref(node) == ref), None)

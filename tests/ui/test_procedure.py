@@ -10,6 +10,7 @@ import pytest
 
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.procedures.abandoning import AbandonedWork
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
@@ -416,7 +417,7 @@ async def test_startup_opens_an_interrupted_run_with_its_completed_steps_and_wai
     )
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_for_screen("ProcedureScreen")
-        assert "interrupted 14 min ago at step 2 of 3" in driver.text and "Current state:" in driver.text
+        assert "interrupted 14 minutes ago at step 2 of 3" in driver.text and "Current state:" in driver.text
         assert_frame(driver.app, "procedure-interrupted-80x24")
         await driver.press("enter")  # which has always left it for later
         assert "✓  1" in driver.text and "✓  2" in driver.text and "✓  3" not in driver.text
@@ -467,13 +468,15 @@ async def test_repair_is_planned_after_pausing_a_waiting_replacement() -> None:
         assert run.finished.ending is Ending.STOPPED and procedures.requests[-1].kind == "repair"
 
 
-async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
-    procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
+async def test_abandoning_an_interrupted_procedure_shows_what_is_left_and_requires_a_reason() -> None:
+    work = AbandonedWork("Keep masternode2 off.", "One task remains.")
+    procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun(abandoned_work=work)])
     async with drive_app(procedures=procedures) as driver:
         await driver.wait_for_screen("ProcedureScreen")
         await driver.press("a")
         await driver.press("enter")
         assert driver.screen_name == "ReasonScreen" and "A reason is required" in driver.text
+        assert work.hosts_to_keep_off in driver.text and work.remaining_steps in driver.text
         await driver.press("escape")
         assert driver.screen_name == "ProcedureScreen", "the run's page returns"
         await driver.press("a", *"done by hand", "enter")

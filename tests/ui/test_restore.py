@@ -454,7 +454,7 @@ async def test_restore_cannot_be_planned_from_an_outdated_host_scan() -> None:
         driver.time[0] += 700
         await driver.press("enter")
         assert driver.screen_name == "RestoreHostScreen"
-        assert "were checked 11 min ago" in driver.words
+        assert "were checked 11 minutes ago" in driver.words
 
 
 async def test_unfinished_restore_is_mentioned_before_the_advice_on_whether_to_restore() -> None:

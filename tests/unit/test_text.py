@@ -91,6 +91,29 @@ def test_seconds_are_formatted_as_milliseconds(seconds, expected):
     ],
 )
 def test_durations_are_formatted_with_at_most_two_units(seconds, expected):
+    assert text.format_short_duration(seconds) == expected
+
+
+def test_finer_precision_keeps_the_seconds_of_an_hour_and_the_fractions_of_a_minute():
+    stopwatch = [text.format_short_duration(seconds, "s") for seconds in (59.9, 60, 125, 3660)]
+    assert stopwatch == ["59 s", "1 min 00 s", "2 min 05 s", "1 h 1 m"]
+    commands = [text.format_short_duration(seconds, "ms") for seconds in (0.34, 3.24, 125)]
+    assert commands == ["340 ms", "3.2 s", "2 min 05 s"]
+
+
+@pytest.mark.parametrize(
+    ("seconds", "expected"),
+    [
+        (-5, "0 seconds"),
+        (1.9, "1 second"),
+        (119, "1 minute"),
+        (4330, "1 hour and 12 minutes"),
+        (26 * 3600, "26 hours"),
+        (76 * 3600 + 1800, "3 days and 4 hours"),
+        (1095 * 86400 - 1, "1094 days"),
+    ],
+)
+def test_durations_in_sentences_are_spelled_out_and_never_rounded_up(seconds, expected):
     assert text.format_duration(seconds) == expected
 
 

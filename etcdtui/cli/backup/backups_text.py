@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.terminal_output import ColouredText, Tone
-from etcdtui.text import format_duration, format_number, format_size, sanitize
+from etcdtui.text import format_number, format_short_duration, format_size, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.locations import Backup, Location
@@ -38,7 +38,7 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
     event = describe_outdating_event(view, newest) if newest else ""
     for backup in view.known_backups:
         age_seconds = backup.age(view.now)
-        age_text = "?" if age_seconds is None else format_duration(age_seconds)
+        age_text = "?" if age_seconds is None else format_short_duration(age_seconds)
         age_tone = Tone.PLAIN
         is_too_old = age_seconds is not None and age_seconds > view.max_backup_age
         if is_too_old or (backup is newest and event):

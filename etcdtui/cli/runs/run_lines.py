@@ -25,7 +25,7 @@ from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure, Step
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
-from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
+from etcdtui.text import format_short_duration, format_size, sanitize, sanitize_lines
 
 Status = tuple[str, Tone]
 """The word in the first column, with its tone."""
@@ -174,7 +174,9 @@ class RunPrinter:
         title = sanitize(self._procedure.get_step(event.step).title)
         if event.measured_bytes is None:
             awaiting = sanitize(event.awaiting) if event.elapsed >= SHOW_AWAITING_AFTER_SECONDS else ""
-            return _format_line(_RUNNING_STATUS, f"{title}  {format_duration(event.elapsed)}  {awaiting}")
+            return _format_line(
+                _RUNNING_STATUS, f"{title}  {format_short_duration(event.elapsed)}  {awaiting}"
+            )
         if event.note:
             return _format_line(_RUNNING_STATUS, f"{title}: {sanitize(event.note)}")
         parts = [format_size(event.measured_bytes)]
@@ -187,7 +189,7 @@ class RunPrinter:
         if event.rate:
             parts.append(f"{format_size(int(event.rate))}/s")
         if event.seconds_left is not None:
-            parts.append(f"{format_duration(event.seconds_left)} left")
+            parts.append(f"{format_short_duration(event.seconds_left)} left")
         details = " ".join(parts)
         short_title = truncate_to_terminal(title, STATUS_WIDTH + len(details) + 2)
         return _format_line(_RUNNING_STATUS, f"{short_title}  {details}")

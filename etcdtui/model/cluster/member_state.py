@@ -13,7 +13,7 @@ from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.membership.members import EndpointStatus, Member
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.unknown import Unknown, get_seen
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 
 SLOW_READ_SECONDS = 0.1  # etcd logs "apply request took too long" from 100 ms
 MAX_LAG_ENTRIES = 1000  # a member further behind the leader has not caught up
@@ -81,7 +81,7 @@ class MemberHealth:
         if self.predates_monitoring and now == self.since:  # as in saved files that do not date it
             return ""
         prefix = "at least " if self.predates_monitoring else ""
-        return f"{prefix}{format_duration(now - self.since)}"
+        return f"{prefix}{format_short_duration(now - self.since)}"
 
     @property
     def is_healthy(self) -> bool:

@@ -33,7 +33,7 @@ from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_config
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 from etcdtui.model.sources.unknown import Unknown
-from etcdtui.text import format_count, format_duration, join_with_and
+from etcdtui.text import format_count, format_duration, format_short_duration, join_with_and
 
 _MAX_BACKOFF_SECONDS = 330.0  # The kubelet waits up to 5 minutes before a restart.
 _MIN_PROBE_KILLS = 2
@@ -273,7 +273,11 @@ def diagnose_earlier_loop(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(
         Cause.CRASH_LOOP,
         f"etcd on {evidence.name} kept ending before its pod was restarted, and may do so again",
-        (EvidenceRow("Runs", f"{format_duration(run)} before, and {format_duration(uptime)} so far"),),
+        (
+            EvidenceRow(
+                "Runs", f"{format_short_duration(run)} before, and {format_short_duration(uptime)} so far"
+            ),
+        ),
         step=f"Wait up to {format_duration(remaining)} to see whether it stays up",
         command="",
         advice=RecommendedAction.WAIT,
@@ -368,7 +372,7 @@ def _find_last_restart(evidence: Evidence) -> _Restart | None:
 def _diagnose_loop(evidence: Evidence, restart: _Restart) -> Diagnosis | None:
     previous, previous_run, uptime = restart.previous, restart.previous_run, restart.uptime
     runs = EvidenceRow(
-        "Last run", f"{format_duration(previous_run)}, restarted {format_duration(uptime)} ago"
+        "Last run", f"{format_short_duration(previous_run)}, restarted {format_short_duration(uptime)} ago"
     )
     if restart.was_asked_to_stop or previous.failed_probe:
         # If it does not vote now, the other rules say why, and that may be why it is restarted.

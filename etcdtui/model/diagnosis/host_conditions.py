@@ -101,7 +101,7 @@ def _diagnose_skew(
 
 def format_skew(offset: float, error: float) -> str:
     seconds = abs(offset)
-    amount = f"{seconds:.0f} s" if seconds < MAX_SKEW_SHOWN_IN_SECONDS else format_duration(seconds)
+    amount = f"{seconds:.0f} seconds" if seconds < MAX_SKEW_SHOWN_IN_SECONDS else format_duration(seconds)
     return f"{'about ' if error else ''}{amount} {'ahead' if offset > 0 else 'behind'}"
 
 

@@ -14,7 +14,7 @@ from etcdtui.model.diagnosis.reversible_causes import (
     check_mount,
     check_read_only,
 )
-from etcdtui.text import format_count, format_duration, format_size, join_with_and
+from etcdtui.text import format_count, format_short_duration, format_size, join_with_and
 
 # How long before a member's failure an error of its kubelet may be, and still be shown.
 MAX_ERROR_LEAD_SECONDS = 300.0
@@ -42,7 +42,9 @@ def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
     if evidence.row.host is None:
         return (HostObservation("containers", tuple(containers)),)
     units = [] if host.failed_units is None else [join_with_and(host.failed_units) or "none"]
-    kernel_span = "hour" if host.kernel_log_seconds == 3600 else format_duration(host.kernel_log_seconds)
+    kernel_span = (
+        "hour" if host.kernel_log_seconds == 3600 else format_short_duration(host.kernel_log_seconds)
+    )
     lines_by_topic = {
         "containers": containers,
         "runtime": list(_describe_runtime(evidence)),
@@ -56,7 +58,7 @@ def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
         "host name": [own_host.hostname] if own_host is not None and own_host.hostname else [],
         "address": list(_describe_address(evidence)),
         "manifest": list(_describe_manifest(evidence)),
-        "last boot": [] if host.uptime is None else [f"{format_duration(host.uptime)} ago"],
+        "last boot": [] if host.uptime is None else [f"{format_short_duration(host.uptime)} ago"],
     }
     # No rule reads these lines, because the reboot may have cured what they show.
     if host.log_before_boot and (host.uptime or 0.0) < RECENT_BOOT_SECONDS:
@@ -104,16 +106,16 @@ def _describe_messages(messages: Sequence[HostMessage] | None, text_if_empty: st
     if messages is None:
         return []
     oldest_first = sorted(messages, key=lambda message: -message.age)
-    lines = [f"{format_duration(message.age)} ago: {message.text}" for message in oldest_first]
+    lines = [f"{format_short_duration(message.age)} ago: {message.text}" for message in oldest_first]
     return lines or [text_if_empty]
 
 
 def _describe_kubelet_errors(evidence: Evidence) -> list[str]:
     errors = evidence.host_evidence.kubelet_errors
     if not errors:
-        span = format_duration(evidence.host_evidence.kubelet_log_seconds)
+        span = format_short_duration(evidence.host_evidence.kubelet_log_seconds)
         return _describe_messages(errors, f"no errors in the last {span}")
-    last_age = format_duration(min(error.age for error in errors))
+    last_age = format_short_duration(min(error.age for error in errors))
     return _describe_messages(
         [error for error in errors if _is_near_failure(evidence, error)],
         f"no errors near the failure; the last one was {last_age} ago",
@@ -168,6 +170,6 @@ def _describe_manifest(evidence: Evidence) -> Iterator[str]:
     host, own_host = evidence.host_evidence, evidence.probe.own_host
     if host.manifest_age is not None:
         edit_note = "; it differs from every revision on the host" if host.is_manifest_edited else ""
-        yield f"changed {format_duration(host.manifest_age)} ago{edit_note}"
+        yield f"changed {format_short_duration(host.manifest_age)} ago{edit_note}"
     elif own_host is not None and own_host.has_host_access and own_host.has_manifest is False:
         yield "missing"

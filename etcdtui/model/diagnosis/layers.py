@@ -26,9 +26,9 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import (
     format_count,
-    format_duration,
     format_milliseconds,
     format_number,
+    format_short_duration,
     format_size,
     join_with_and,
 )
@@ -184,7 +184,7 @@ def _check_tls(evidence: Evidence) -> _LayerResult:
     ]
     time_left = ""
     if expiry_times:
-        time_left = f", {format_duration(min(expiry_times) - evidence.view.now)} left"
+        time_left = f", {format_short_duration(min(expiry_times) - evidence.view.now)} left"
     return LayerStatus.OK, f"certificates valid{time_left}", details
 
 
@@ -195,7 +195,9 @@ def _describe_certificate(attempt: ConnectionAttempt, now: float) -> str:
     if certificate.not_after is not None:
         seconds = certificate.not_after - now
         validity = (
-            f"expired {format_duration(-seconds)} ago" if seconds < 0 else f"{format_duration(seconds)} left"
+            f"expired {format_short_duration(-seconds)} ago"
+            if seconds < 0
+            else f"{format_short_duration(seconds)} left"
         )
     valid_names = join_with_and(certificate.names[:6]) or "no names"
     return f"{attempt.port}: issued by {certificate.issuer or '?'}; {validity}; for {valid_names}"
@@ -278,7 +280,7 @@ def _format_outdated_age(reading: Reading[Any], now: float, max_age: float) -> s
     return (
         ""
         if reading.get_if_fresh(now, max_age) is not None
-        else f" ({format_duration(reading.age(now))} ago)"
+        else f" ({format_short_duration(reading.age(now))} ago)"
     )
 
 
@@ -389,7 +391,7 @@ def _check_container(evidence: Evidence) -> _LayerResult:
         summary = f"{container.state}, exit code {container.exit_code}, {restarts}{waiting_note}"
         return LayerStatus.BAD, summary, details
     seconds = evidence.container_uptime
-    uptime = "" if seconds is None else f" for {format_duration(seconds)}"
+    uptime = "" if seconds is None else f" for {format_short_duration(seconds)}"
     notes_by_state = {"T": ", suspended", "t": ", traced", "D": ", waiting for the disk"}
     stuck_note = notes_by_state.get(container.process_state, "")
     startup_note = f", {container.startup}" if container.startup else ""

@@ -22,7 +22,7 @@ from etcdtui.model.diagnosis.reversible_causes import check_memory
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.unknown import Unknown, list_unknown
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 
 SHUTDOWN_SECONDS = 60.0  # etcd closes its ports first, and the kubelet kills it 30 s later
 BOOT_SECONDS = 300.0  # until a host has started its container runtime and its kubelet
@@ -45,7 +45,7 @@ def diagnose_shutdown(evidence: Evidence) -> Diagnosis | None:
     elif manifest_age is not None and manifest_age < min(
         2 * SHUTDOWN_SECONDS, evidence.container_uptime or 0
     ):
-        reason = EvidenceRow("Manifest", f"replaced {format_duration(manifest_age)} ago")
+        reason = EvidenceRow("Manifest", f"replaced {format_short_duration(manifest_age)} ago")
     else:
         return None
     return Diagnosis(Cause.STOPPING, f"etcd on {evidence.name} is stopping", (reason,))
@@ -70,11 +70,11 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
     if lacked_data and host.is_manifest_edited is False and age < Cause.STARTING.info.wait_seconds:
         reason = EvidenceRow("Data", "back since its last start")
     elif is_latest and host.uptime is not None and host.uptime < min(age, BOOT_SECONDS):
-        reason = EvidenceRow("Host", f"booted {format_duration(host.uptime)} ago")
+        reason = EvidenceRow("Host", f"booted {format_short_duration(host.uptime)} ago")
     elif is_latest and exited.was_killed and manifest_age < _get_new_pod_seconds(evidence):
         if _has_failed_within(evidence, manifest_age):
             return None
-        reason = EvidenceRow("Manifest", f"replaced {format_duration(manifest_age)} ago")
+        reason = EvidenceRow("Manifest", f"replaced {format_short_duration(manifest_age)} ago")
     else:
         return None
     return Diagnosis(Cause.STARTING, f"etcd on {evidence.name} is about to be started", (reason,))
@@ -101,7 +101,7 @@ def _diagnose_new_manifest(evidence: Evidence) -> Diagnosis | None:
     can_start = own_host.kubelet == "active" and own_host.runtime_responded and evidence.has_data
     if not (is_installed and can_start) or evidence.is_responding or _has_failed_within(evidence, age):
         return None
-    reasons = make_rows("Manifest", f"a revision was installed {format_duration(age)} ago")
+    reasons = make_rows("Manifest", f"a revision was installed {format_short_duration(age)} ago")
     return Diagnosis(Cause.ROLLOUT, f"etcd on {evidence.name} is restarting in a rollout", reasons)
 
 

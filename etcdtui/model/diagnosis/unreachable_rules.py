@@ -22,7 +22,7 @@ from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_so
 from etcdtui.model.diagnosis.moved_data import account_for_moved_data
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 from etcdtui.model.sources.failures import Fault
-from etcdtui.text import format_duration, join_with_and
+from etcdtui.text import format_duration, format_short_duration, join_with_and
 
 # How long the kubelet lets etcd's container start up (startupProbe) before restarting it.
 STARTUP_PROBE_SECONDS = 190.0
@@ -146,7 +146,9 @@ def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
         duration = format_duration(seconds)
     duration_note = f" ({duration} so far)" if duration else ""
     summary = f"etcd on {evidence.name} is being defragmented{duration_note}"
-    reasons = make_rows("Last write", f"{format_duration(seconds_since_write)} ago, to member/snap/db.tmp")
+    reasons = make_rows(
+        "Last write", f"{format_short_duration(seconds_since_write)} ago, to member/snap/db.tmp"
+    )
     if seconds > Cause.DEFRAGMENTING.info.wait_seconds:
         step = "Check its storage: this takes too long. Do not restart it"
         return Diagnosis(Cause.SLOW_DISK, summary, reasons, step=step)
@@ -218,7 +220,7 @@ def diagnose_starting_container(evidence: Evidence) -> Diagnosis | None:
         return None
     uptime = evidence.probe.started_at + (evidence.clock_offset or 0.0) - container.started
     reasons: EvidenceRows = (
-        EvidenceRow("Container", f"started {format_duration(uptime)} ago"),
+        EvidenceRow("Container", f"started {format_short_duration(uptime)} ago"),
         EvidenceRow("Restarts", str(container.attempt)),
     )
     if container.startup is StartupPhase.FINISHED:
@@ -234,7 +236,7 @@ def diagnose_starting_container(evidence: Evidence) -> Diagnosis | None:
     if uptime > STARTUP_PROBE_SECONDS or stuck_before:
         reasons = (
             EvidenceRow(
-                "Start", f"{container.startup}, for more than {format_duration(STARTUP_PROBE_SECONDS)}"
+                "Start", f"{container.startup}, for more than {format_short_duration(STARTUP_PROBE_SECONDS)}"
             ),
             *reasons,
         )

@@ -167,7 +167,7 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
     assert problem is not None
     evidence = make_rows("Error", problem.message)
     if host.link.failing_since is not None:
-        evidence += make_rows("Ongoing for", text.format_duration(view.now - host.link.failing_since))
+        evidence += make_rows("Ongoing for", text.format_short_duration(view.now - host.link.failing_since))
     if is_host_outside_cluster(view, health, host):
         step = "If it is in your configuration, remove it from there."
         if (

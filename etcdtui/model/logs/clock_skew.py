@@ -27,7 +27,7 @@ def find_measured_skew(hosts: Iterable[HostView]) -> LogNotice | None:
     if latest - earliest <= MAX_UNREPORTED_SKEW_SECONDS + earliest_error + latest_error:
         return None
     seconds = round(latest - earliest)
-    difference = f"{seconds} s" if seconds < 600 else format_duration(seconds)
+    difference = f"{seconds} seconds" if seconds < 600 else format_duration(seconds)
     message = f"The clock of {ahead} is {difference} ahead of that of {behind}. {_CONSEQUENCE}"
     return LogNotice(NoticeKind.CLOCK_SKEW, "", message)
 

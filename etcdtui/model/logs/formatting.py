@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from etcdtui.model.logs.rows import LogRow
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 
 
 def format_log_time(at: float, *, date: bool = False, milliseconds: bool = False) -> str:
@@ -48,4 +48,4 @@ def format_repetitions(row: LogRow) -> str:
     if row.shown.kind.is_block:
         return f"{count:,} lines"
     span_seconds = row.entries[-1].at - row.at
-    return f"×{count:,} in {format_duration(span_seconds)}" if span_seconds >= 1 else f"×{count:,}"
+    return f"×{count:,} in {format_short_duration(span_seconds)}" if span_seconds >= 1 else f"×{count:,}"

@@ -26,7 +26,7 @@ from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.formatting import format_took
 from etcdtui.model.logs.member_history import EtcdRun, LeaderGap, MemberHistory
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 
 MAX_RESTART_SECONDS = 20 * 60.0  # A server may take this long to reboot.
 MAX_UNLOGGED_RESTART_SECONDS = 180.0  # Without a logged stop, a longer absence may be a crash loop.
@@ -80,7 +80,7 @@ class RoutineEvent:
             return f"defragmentation ({format_took(self.seconds)})"
         if self.start == self.entry.at:
             return "start"
-        return f"restart ({format_duration(max(1.0, self.seconds))})"
+        return f"restart ({format_short_duration(max(1.0, self.seconds))})"
 
 
 class Routine:

@@ -1,4 +1,7 @@
-"""Protobuf's wire format: numbered fields, each a number or bytes."""
+"""Protobuf's wire format: numbered fields, each a number or bytes.
+
+The protobuf library is not used, because it needs a descriptor for every kind.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Retry API calls during an outage. Every rollout of the API server causes one."""
+"""Retry API calls during an outage. Every rollout of the API server causes one.
+
+tenacity is not used, because the waits must follow the run's clock and its cancellation.
+"""
 
 from __future__ import annotations
 

@@ -10,7 +10,6 @@ from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.states import Ending, StepState
-from etcdtui.text import format_duration
 
 MAX_COMPARED_RUNS = 10
 _STATES_THAT_ASK = (StepState.WAITING, StepState.FAILED)
@@ -72,11 +71,3 @@ def find_earlier_durations(runs: Iterable[RunRecord], kind: str) -> EarlierDurat
 
 def _has_run_straight_through(run: RunRecord) -> bool:
     return run.ending is Ending.DONE and not any(entry.kind == "resumed" for entry in run.entries)
-
-
-def format_elapsed(seconds: float) -> str:
-    """Format a duration like a stopwatch, which keeps its seconds for the first hour: 2 min 05 s."""
-    minutes, remainder = divmod(int(seconds), 60)
-    if 0 < minutes < 60:
-        return f"{minutes} min {remainder:02} s"
-    return format_duration(seconds)

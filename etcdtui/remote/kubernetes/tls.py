@@ -1,4 +1,4 @@
-"""Make the Kubernetes library's connections use etcdtui's rules of trust."""
+"""Make the Kubernetes library's connections use etcdtui's rules of trust. It has no option for them."""
 
 from __future__ import annotations
 

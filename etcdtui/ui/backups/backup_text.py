@@ -21,7 +21,15 @@ from etcdtui.model.cluster.storage.backup_inventory import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.procedures.backup.verification import BackupVerification
-from etcdtui.text import format_count, format_duration, format_number, format_size, join_with_and, sanitize
+from etcdtui.text import (
+    format_count,
+    format_duration,
+    format_number,
+    format_short_duration,
+    format_size,
+    join_with_and,
+    sanitize,
+)
 from etcdtui.ui.backups.symbols import (
     OUTCOME_SYMBOLS,
     format_backup_status,
@@ -250,7 +258,7 @@ def _render_time_and_size(view: ClusterView, backup: Backup) -> Iterator[Paragra
     manifest = backup.manifest
     age_seconds = backup.age(view.now)
     if age_seconds is not None:
-        age_text = f"{format_duration(age_seconds)} ago"
+        age_text = f"{format_short_duration(age_seconds)} ago"
     else:
         age_text = "in the future according to this machine's clock"
     moment = sanitize(backup.stamp, 40) if taken_at is None else f"{_format_datetime(taken_at)}, {age_text}"

@@ -7,7 +7,7 @@ from typing import Any, Generic, TypeVar
 
 from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.procedures.backup.local_backups import ReadProgress
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_short_duration, sanitize
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.page import BasePage
@@ -54,7 +54,7 @@ class BackgroundTask(Generic[T]):
         if not self.running:
             return ()
         progress = self.progress
-        elapsed = format_duration(self._clock() - self._started_at)
+        elapsed = format_short_duration(self._clock() - self._started_at)
         percentage = f" {100 * progress.done // progress.total} %" if progress.total else ""
         if progress.is_stopped():
             return ("◌ ", Role.ADVICE), (f"stopping · {elapsed}", Role.PLAIN)

@@ -26,7 +26,7 @@ from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_bac
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.failures import SourceFailure
 from etcdtui.model.sources.readings import Reading
-from etcdtui.text import format_duration, format_number, format_size, sanitize
+from etcdtui.text import format_number, format_short_duration, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.backups.symbols import (
     find_unfinished_copies,
@@ -216,7 +216,7 @@ class BackupsPane(SortableTable[BackupRow]):
             return "–", Role.MUTED
         hours = int(age_seconds) // 3600
         if not hours:
-            text = format_duration(age_seconds)
+            text = format_short_duration(age_seconds)
         elif hours < 48:
             text = f"{hours} h"
         else:

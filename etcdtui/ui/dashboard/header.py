@@ -20,7 +20,7 @@ from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_
 from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.readiness import are_members_queried, is_verdict_awaiting_login, is_view_complete
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_short_duration, sanitize
 from etcdtui.ui.finding_text import shorten_finding
 from etcdtui.ui.read_only import READ_ONLY_BADGE, SAVED_FILES_BADGE
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
@@ -85,7 +85,7 @@ def render_health(state: ScreenState) -> Line:
     if state.is_connecting:
         responded_count = sum(1 for row in health.members if row.is_current)
         text = f"  {responded_count} of {len(health.members)} members responded" if health.members else ""
-        waited = f" · {format_duration(state.view.now - state.view.started)}"
+        waited = f" · {format_short_duration(state.view.now - state.view.started)}"
         return (" ○ CONNECTING", Role.MUTED), (text, Role.PLAIN), (waited, Role.MUTED)
     label, level = state.assessment.headline
     symbol, role = LEVEL_SYMBOLS[level]
@@ -137,12 +137,12 @@ def format_data_age(state: ScreenState) -> Span:
     seconds = state.health.age
     if seconds is None:
         waited = state.view.now - state.view.started if state.view.started else 0.0
-        return f"no data for {format_duration(waited)}", Role.MUTED
+        return f"no data for {format_short_duration(waited)}", Role.MUTED
     seconds += state.paused_seconds or 0.0
     if seconds < LIVE_DATA_SECONDS and state.paused_seconds is None:
         return "live", Role.MUTED
     role = Role.MUTED if seconds < OLD_DATA_SECONDS else Role.WARN
-    return f"{format_duration(seconds)} old", role
+    return f"{format_short_duration(seconds)} old", role
 
 
 def is_connecting(view: ClusterView, health: ClusterHealth) -> bool:

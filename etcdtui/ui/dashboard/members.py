@@ -16,7 +16,7 @@ from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.pod_report import explain_old_pod_report
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
-from etcdtui.text import format_duration, format_number, format_size, sanitize
+from etcdtui.text import format_number, format_short_duration, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.members.marks import MARK_SYMBOL, render_mark_verdicts
 from etcdtui.ui.members.node_ref import (
@@ -261,7 +261,7 @@ class MembersPane(SortableTable[ClusterNode]):
         seconds_left = min(certificate.not_after for certificate in facts.certificates) - self._now
         if seconds_left <= 0:
             return "✗ expired", Role.BAD
-        return f"{format_duration(seconds_left)} left", Role.PLAIN
+        return f"{format_short_duration(seconds_left)} left", Role.PLAIN
 
 
 def _format_row_key(target: NodeRef) -> str:

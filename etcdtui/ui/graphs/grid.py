@@ -26,7 +26,7 @@ from etcdtui.model.cluster.measurements.metric_display import (
 )
 from etcdtui.model.cluster.measurements.prometheus_data import HOUR, STEP_SECONDS_BY_SPAN
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_duration, format_short_duration, sanitize
 from etcdtui.ui.graphs.legend import LegendEntry, render_heading
 from etcdtui.ui.graphs.plot import ALERT_MARKER, FAILURE_SYMBOL, Graph, draw_graph, get_event_style
 from etcdtui.ui.rendering.styled_text import (
@@ -229,7 +229,7 @@ def _render_prometheus_notes(view: ClusterView, span: float, width: int) -> list
         )
         spans += [
             ALERT_MARKER,
-            (f" {sanitize(alert.name, 60)}{time_text} for {format_duration(duration)}  ", Role.PLAIN),
+            (f" {sanitize(alert.name, 60)}{time_text} for {format_short_duration(duration)}  ", Role.PLAIN),
         ]
     lines = truncate_lines(wrap_line(tuple(spans), width), 2, width) if spans else []
     if problem := alerts.problem or history.problem:

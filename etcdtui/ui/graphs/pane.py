@@ -13,7 +13,7 @@ from textual.style import Style
 
 from etcdtui.model.cluster.measurements.history import GraphMetric
 from etcdtui.model.cluster.measurements.prometheus_data import HOUR
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 from etcdtui.ui import keys
 from etcdtui.ui.graphs.grid import (
     GraphOptions,
@@ -148,7 +148,7 @@ class GraphsPane(CachedWidget, can_focus=True):
         border_inputs = (span, metrics, visible_metrics, get_palette(self))
         if border_inputs != self._border_inputs:  # setting the titles repaints everything
             self._border_inputs = border_inputs
-            range_text = (f"last {format_duration(span)}", Style.from_meta({"span": span}))
+            range_text = (f"last {format_short_duration(span)}", Style.from_meta({"span": span}))
             self.border_title = Content.assemble("5 Graphs · ", range_text)
             self.border_subtitle = _render_tabs(metrics, visible_metrics, get_palette(self))
 

@@ -13,7 +13,7 @@ from textual.binding import BindingType
 
 from etcdtui.monitoring.command_log import MAX_RECORDS, CommandRecord
 from etcdtui.monitoring.read_only_commands import find_etcdctl_subcommand
-from etcdtui.text import format_count, format_duration, sanitize, sanitize_lines
+from etcdtui.text import format_count, format_short_duration, sanitize, sanitize_lines
 from etcdtui.ui import keys
 from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.page import BasePage
@@ -168,13 +168,7 @@ def _describe_outcome(record: CommandRecord) -> str:
         return "still running"
     code = "no exit code" if record.status is None else f"exit {record.status}"
     repeat_note = f", {record.repeat_count} times" if record.repeat_count > 1 else ""
-    return f"{code} after {_format_duration(record.seconds)}{repeat_note}"
-
-
-def _format_duration(seconds: float) -> str:
-    if seconds < 1:
-        return f"{seconds * 1000:.0f} ms"
-    return f"{seconds:.1f} s" if seconds < 60 else format_duration(seconds)
+    return f"{code} after {format_short_duration(record.seconds, 'ms')}{repeat_note}"
 
 
 def _has_failed(record: CommandRecord) -> bool:
@@ -190,7 +184,7 @@ def _format_exit_cell(record: CommandRecord) -> Span:
 def _format_duration_cell(record: CommandRecord) -> Span:
     if record.seconds is None:
         return "running", Role.ADVICE
-    return _format_duration(record.seconds), Role.PLAIN
+    return format_short_duration(record.seconds, "ms"), Role.PLAIN
 
 
 def _render_failure_reason(record: CommandRecord, width: int) -> list[Line]:

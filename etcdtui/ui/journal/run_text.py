@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from itertools import chain
 
 from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.reports.run_steps import StepResult, describe_incompleteness, list_step_results
 from etcdtui.procedures.reports.run_text import (
     describe_next_step,
@@ -18,7 +17,7 @@ from etcdtui.procedures.reports.run_text import (
     list_interruptions,
 )
 from etcdtui.procedures.states import Ending, StepState
-from etcdtui.text import sanitize
+from etcdtui.text import format_short_duration, sanitize
 from etcdtui.ui.rendering.styled_text import (
     Paragraph,
     Role,
@@ -172,7 +171,7 @@ class _StepTable:
         started = duration = ""
         if step.started_at is not None:
             started = time.strftime("%H:%M:%S", time.localtime(step.started_at))
-            duration = format_elapsed(step.seconds)
+            duration = format_short_duration(step.seconds, "s")
         line = (
             (f"{symbol} ", role),
             (f"{step.number:<{NUMBER_WIDTH}}", Role.MUTED),

@@ -12,7 +12,7 @@ from textual.binding import BindingType
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.reports.run_text import format_run_details
-from etcdtui.text import format_count, format_duration, sanitize
+from etcdtui.text import format_count, format_short_duration, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.journal.run_page import RecordedRunScreen
@@ -235,4 +235,4 @@ def _format_status_cell(row: JournalRow) -> Span:
 
 
 def _format_duration_cell(row: JournalRow) -> Span:
-    return format_duration(row.run.updated_at - row.run.first_started_at), Role.PLAIN
+    return format_short_duration(row.run.updated_at - row.run.first_started_at), Role.PLAIN

@@ -10,7 +10,7 @@ from etcdtui.model.logs.formatting import format_log_time, format_time_zone
 from etcdtui.model.logs.histogram import LogHistogram, build_histogram
 from etcdtui.model.logs.request import LogNotice, LogRequest, LogSource, NoticeKind
 from etcdtui.monitoring.logs.session import LogSnapshot
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_short_duration, sanitize
 from etcdtui.ui.logs.row_text import EVENT_SYMBOLS, RowLayout
 from etcdtui.ui.rendering.styled_text import (
     Line,
@@ -56,7 +56,7 @@ def render_title(
     else:
         parts.append((("all members", Role.PLAIN),))
     if request.span_seconds is not None:
-        parts.append(((f"last {format_duration(request.span_seconds)}", Role.PLAIN),))
+        parts.append(((f"last {format_short_duration(request.span_seconds)}", Role.PLAIN),))
     if snapshot.is_loading:
         parts.append((("loading…", Role.WARN),))
     elif request.follow:

@@ -118,15 +118,15 @@ def _format_reading_status(reading: Reading[Any], view: ClusterView) -> Span:
     if reading.problem is not None:
         description = _FAULT_LABELS.get(reading.problem.fault, reading.problem.fault.value)
         if reading.failing_since is not None:
-            description += f" for {text.format_duration(now - reading.failing_since)}"
+            description += f" for {text.format_short_duration(now - reading.failing_since)}"
         if reading.read_at is not None:
-            description += f"; last known {text.format_duration(reading.age(now))} ago"
+            description += f"; last known {text.format_short_duration(reading.age(now))} ago"
         return description, Role.WARN
     if reading.read_at is None:
         return "still unknown", Role.MUTED
     seconds = reading.age(now) or 0.0
     if seconds >= 1:
-        return f"{text.format_duration(seconds)} ago", Role.MUTED
+        return f"{text.format_short_duration(seconds)} ago", Role.MUTED
     return "as saved" if view.origin else "live", Role.MUTED
 
 
@@ -260,7 +260,9 @@ def _render_disk_metrics(metrics: DiskMetrics | None) -> list[Paragraph]:
     if metrics is None:
         return []
     window = (
-        f" over {text.format_duration(metrics.window)}" if metrics.window is not None else " since it started"
+        f" over {text.format_short_duration(metrics.window)}"
+        if metrics.window is not None
+        else " since it started"
     )
     fsync = text.format_milliseconds(metrics.fsync_p99)
     commit = text.format_milliseconds(metrics.commit_p99)
@@ -348,10 +350,10 @@ def _render_certificate(title: str, certificate: Certificate, now: float) -> Par
     seconds_left = certificate.not_after - now
     expiry_date = time.strftime("%Y-%m-%d", time.gmtime(certificate.not_after))
     if seconds_left <= 0:
-        description = f"expired {text.format_duration(-seconds_left)} ago"
+        description = f"expired {text.format_short_duration(-seconds_left)} ago"
         role = Role.BAD
     else:
-        description = f"{text.format_duration(seconds_left)} left"
+        description = f"{text.format_short_duration(seconds_left)} left"
         role = Role.WARN if is_due_for_renewal(certificate, now) else Role.PLAIN
     file_name = certificate.path.rsplit("/", 1)[-1]
     return make_titled_row(title, f"{expiry_date}  {description}  {sanitize(file_name)}", role)

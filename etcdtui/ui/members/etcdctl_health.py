@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.text import format_duration, sanitize, sanitize_lines
+from etcdtui.text import format_short_duration, sanitize, sanitize_lines
 from etcdtui.ui.documents.query_screen import QueryScreen, render_waiting_note
 from etcdtui.ui.rendering.document_rows import render_error
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line, plain_line
@@ -29,7 +29,7 @@ class HealthScreen(QueryScreen[tuple[str, str, str]]):
 
     def render_title(self) -> Line:
         if self.finished_at is None:
-            progress = f"running for {format_duration(self.app.clock() - self.started_at)}"
+            progress = f"running for {format_short_duration(self.app.clock() - self.started_at)}"
         else:
             progress = f"took {self.finished_at - self.started_at:.1f} s in total"
         host_note = ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdtui.model.cluster.storage.key_hashes import HashComparison, HashResponse, HashVerdict
-from etcdtui.text import format_duration, format_number, sanitize
+from etcdtui.text import format_number, format_short_duration, sanitize
 from etcdtui.ui.documents.query_screen import QueryScreen, render_waiting_note
 from etcdtui.ui.rendering.document_rows import make_heading, render_error
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line
@@ -30,10 +30,10 @@ class HashesScreen(QueryScreen[HashComparison]):
 
     def render_title(self) -> Line:
         if self.finished_at is None:
-            progress = f"querying all members for {format_duration(self.app.clock() - self.started_at)}"
+            progress = f"querying all members for {format_short_duration(self.app.clock() - self.started_at)}"
         else:
             seconds_ago = self.app.clock() - self.finished_at
-            progress = "live" if seconds_ago < 1 else f"{format_duration(seconds_ago)} ago"
+            progress = "live" if seconds_ago < 1 else f"{format_short_duration(seconds_ago)} ago"
         return ("Key hashes", Role.STRONG), (f" · {progress}", Role.PLAIN)
 
     def render_paragraphs(self) -> list[Paragraph]:

@@ -22,7 +22,7 @@ from etcdtui.model.cluster.probes.kept_probe import choose_probe
 from etcdtui.model.cluster.probes.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.sources.evidence_rows import make_rows
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import CallFinished, run_in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
@@ -325,8 +325,8 @@ class MemberScreen(DocumentScreen):
         if self._state.view.origin is not None:
             return f"collected {format_collection_time(self._state.view)}"
         if self._probe_finished_at is None:
-            return f"checking for {format_duration(self.app.clock() - self._probe_started_at)}"
-        return f"checked {format_duration(self.app.clock() - self._checked_at)} ago"
+            return f"checking for {format_short_duration(self.app.clock() - self._probe_started_at)}"
+        return f"checked {format_short_duration(self.app.clock() - self._checked_at)} ago"
 
     def _render_error(self) -> list[Paragraph]:
         if self._error is None:

@@ -12,7 +12,7 @@ from etcdtui.model.diagnosis.report import DiagnosisReport, LayerStatus
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, group_findings_by_cause, make_slow_member_key
 from etcdtui.model.sources.unknown import Unknown
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_short_duration, sanitize
 from etcdtui.ui.finding_text import (
     make_finding_entry,
     render_evidence,
@@ -59,7 +59,7 @@ def render_member_verdict(
         probe = state.view.probes.get(row.member.id)
         age = state.view.now - probe.started_at if probe and state.view.origin is None else 0.0
         if age > OLD_DIAGNOSIS_SECONDS:
-            rest.insert(0, Paragraph(((f"  Diagnosed {format_duration(age)} ago", Role.MUTED),), 2))
+            rest.insert(0, Paragraph(((f"  Diagnosed {format_short_duration(age)} ago", Role.MUTED),), 2))
         if naming := stating or _find_merged_finding(state, diagnosis, visible):
             headline = _render_member_state(state, row, naming)
         return [headline, *rest]

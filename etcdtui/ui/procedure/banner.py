@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from etcdtui.procedures.engine.procedure import ManualTask
-from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
-from etcdtui.text import sanitize
+from etcdtui.text import format_short_duration, sanitize
 from etcdtui.ui.ports import InterruptedRun
 from etcdtui.ui.procedure.commands import render_user_command
 from etcdtui.ui.procedure.restore_stages import RestoreStage, list_stages, render_stages
@@ -52,7 +51,7 @@ def _format_run_state(run: DisplayedRun) -> Span:
     step = run.current_step
     if run.finished is not None:
         symbol, role = get_result_symbol(run.finished)
-        return f"{symbol} {run.finished.status_text} · {format_elapsed(run.elapsed)}", role
+        return f"{symbol} {run.finished.status_text} · {format_short_duration(run.elapsed, 's')}", role
     if not run.has_started:
         # The summary has no row to spare at 80×24, so the full identity is in the details.
         route = run.procedure.api_route
@@ -67,7 +66,7 @@ def _format_run_state(run: DisplayedRun) -> Span:
         return f"{position}stopping", Role.WARN
     if run.list_choices():
         return f"{position}waiting for you", Role.WARN
-    return f"{position}{format_elapsed(run.elapsed)}", Role.ADVICE
+    return f"{position}{format_short_duration(run.elapsed, 's')}", Role.ADVICE
 
 
 def choose_banner_kind(run: DisplayedRun) -> str:

@@ -15,7 +15,7 @@ from etcdtui.procedures.engine.procedure import HostJob, ManualCommand, Step
 from etcdtui.procedures.plan_lines import format_fallback_note
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.procedures.typed_command import format_typed_command
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_short_duration, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.procedure.activity import MAX_OUTPUT_LINES, render_output
@@ -180,7 +180,9 @@ def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
     if step.cancel_note:
         paragraphs.append(_make_labelled_row("on stop", sanitize(step.cancel_note, 1000)))
     if step.goal and step.goal.usual_seconds:
-        paragraphs.append(_make_labelled_row("takes", f"up to {format_duration(step.goal.usual_seconds)}"))
+        paragraphs.append(
+            _make_labelled_row("takes", f"up to {format_short_duration(step.goal.usual_seconds)}")
+        )
     if record.output:
         paragraphs += [
             Paragraph(((f"  {'output':<{LABEL_WIDTH}}", Role.MUTED),)),

@@ -20,7 +20,7 @@ from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.plan_lines import format_fallback_note
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.procedures.typed_command import format_typed_command, is_abridged
-from etcdtui.text import format_shell_command, join_with_and, sanitize
+from etcdtui.text import format_shell_command, format_short_duration, join_with_and, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step
 from etcdtui.ui.procedure.commands import (
@@ -34,9 +34,9 @@ from etcdtui.ui.procedure.commands import (
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
 from etcdtui.ui.procedure.timing import (
     estimate_seconds_left,
-    format_estimate,
     render_step_progress,
     render_step_time,
+    round_estimate,
 )
 from etcdtui.ui.rendering.host_roots import abbreviate_lab_directory
 from etcdtui.ui.rendering.styled_text import Line, Role, fit_to_width, muted_line, truncate_lines, wrap_line
@@ -171,7 +171,11 @@ def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
     phrases = [f"“{step.gate.phrase}”" for step in remaining_steps if step.gate.kind is GateKind.PHRASE]
     phrase_rows = (("You type", ", ".join(dict.fromkeys(phrases))),) if phrases else ()
     seconds = estimate_seconds_left(run)
-    time_rows = (("Time", f"about {format_estimate(seconds)}, judging by earlier runs"),) if seconds else ()
+    time_rows = (
+        (("Time", f"about {format_short_duration(round_estimate(seconds))}, judging by earlier runs"),)
+        if seconds
+        else ()
+    )
     if procedure.summary:
         confirmed_step = run.step_to_confirm_with_plan
         gate_facts = confirmed_step.gate.facts if confirmed_step else ()

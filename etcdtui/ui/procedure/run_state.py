@@ -22,7 +22,7 @@ from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Procedure, Step
 from etcdtui.procedures.run_outcome import RunEnd
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
-from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
+from etcdtui.text import format_short_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui import keys
 from etcdtui.ui.ports import EngineHandle, InterruptedRun
 from etcdtui.ui.rendering.host_roots import abbreviate_lab_directory
@@ -399,7 +399,7 @@ class DisplayedRun:
         record = self.records[step.key]
         facts = ["checking" if record.is_prechecking else record.state.value]
         if record.elapsed or record.updated_at:
-            facts.append(format_duration(self.get_step_seconds(step)))
+            facts.append(format_short_duration(self.get_step_seconds(step)))
         if record.measured_bytes is not None:
             facts.append(format_size(record.measured_bytes))
         is_waiting = record.state is StepState.WAITING and not record.is_prechecking

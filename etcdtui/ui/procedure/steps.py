@@ -6,9 +6,8 @@ from rich.cells import cell_len
 
 from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Step
-from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import GateKind, StepState
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_short_duration, sanitize
 from etcdtui.ui.procedure.run_state import ACTIVE_STATES, COMPLETED_STATES, DisplayedRun
 from etcdtui.ui.rendering.styled_text import (
     Line,
@@ -202,9 +201,9 @@ def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) ->
     seconds = sum(run.get_working_seconds(step) for step in phase.steps)
     if state is StepState.WAITING:
         waiting_steps = (step for step in phase.steps if run.records[step.key].state is state)
-        waiting = f"{state_label}  {format_duration(max(map(run.get_step_seconds, waiting_steps)))}"
-        return f"{format_elapsed(seconds)}, then {waiting}" if seconds >= 1 else waiting
-    duration = format_elapsed(seconds) if seconds >= 1 or state in ACTIVE_STATES else ""
+        waiting = f"{state_label}  {format_short_duration(max(map(run.get_step_seconds, waiting_steps)))}"
+        return f"{format_short_duration(seconds, 's')}, then {waiting}" if seconds >= 1 else waiting
+    duration = format_short_duration(seconds, "s") if seconds >= 1 or state in ACTIVE_STATES else ""
     done_count = sum(1 for step in phase.steps if run.records[step.key].state in COMPLETED_STATES)
     progress = (
         f"{done_count} of {len(phase.steps)}" if state in ACTIVE_STATES and len(phase.steps) > 1 else ""

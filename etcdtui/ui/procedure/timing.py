@@ -5,9 +5,8 @@ from __future__ import annotations
 from math import ceil
 
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step
-from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import Ending, StepState
-from etcdtui.text import format_duration, format_size
+from etcdtui.text import format_short_duration, format_size
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, measure_width
 
@@ -22,10 +21,10 @@ MIN_EXPECTED_SECONDS = 2.0  # a shorter step is over before its expected time ca
 def render_step_time(run: DisplayedRun, step: Step) -> Line:
     """Render the step's elapsed time, then what it took last time, or else its time limit."""
     elapsed = run.get_working_seconds(step)
-    spans: list[Span] = [(format_elapsed(elapsed), Role.PLAIN)]
+    spans: list[Span] = [(format_short_duration(elapsed, "s"), Role.PLAIN)]
     earlier_seconds = _get_earlier_seconds(run, step)
     if earlier_seconds is not None:
-        spans.append((f" · last time {format_elapsed(earlier_seconds)}", Role.MUTED))
+        spans.append((f" · last time {format_short_duration(earlier_seconds, 's')}", Role.MUTED))
     is_overdue = earlier_seconds is None or elapsed > earlier_seconds
     if is_overdue and (limit := _describe_time_limit(run, step)):
         spans.append((f" · {_describe_limited_time(run, step)}{limit}", Role.MUTED))
@@ -41,7 +40,7 @@ def _describe_limited_time(run: DisplayedRun, step: Step) -> str:
         activity, seconds = "running", run.get_step_seconds(step)
     if run.get_working_seconds(step) - seconds < MIN_EXPECTED_SECONDS:
         return ""
-    return f"{activity} for {format_elapsed(seconds)}, "
+    return f"{activity} for {format_short_duration(seconds, 's')}, "
 
 
 def _get_earlier_seconds(run: DisplayedRun, step: Step) -> float | None:
@@ -54,12 +53,14 @@ def _describe_time_limit(run: DisplayedRun, step: Step) -> str:
     if state is StepState.VERIFYING and step.goal is not None:
         limit_seconds = step.goal.timeout
         if limit_seconds < step.goal.usual_seconds:  # a "limit" below the usual time would be misleading
-            return f"asks after {format_duration(limit_seconds)} whether to keep waiting"
+            return f"asks after {format_short_duration(limit_seconds)} whether to keep waiting"
     elif state is StepState.RUNNING and isinstance(step.action, HostCommand):
         limit_seconds = step.action.timeout
     else:
         return ""
-    return f"time limit {format_duration(limit_seconds)}" if limit_seconds >= MIN_EXPECTED_SECONDS else ""
+    return (
+        f"time limit {format_short_duration(limit_seconds)}" if limit_seconds >= MIN_EXPECTED_SECONDS else ""
+    )
 
 
 def render_step_progress(run: DisplayedRun, step: Step) -> Line:
@@ -75,7 +76,10 @@ def render_step_progress(run: DisplayedRun, step: Step) -> Line:
     bar = _render_bar(min(MAX_ESTIMATED_SHARE, elapsed / earlier_seconds), STEP_BAR_WIDTH)
     if elapsed >= earlier_seconds:
         return (*bar, ("  longer than last time", Role.MUTED))
-    return (*bar, (f"  about {format_estimate(earlier_seconds - elapsed)} left", Role.PLAIN))
+    return (
+        *bar,
+        (f"  about {format_short_duration(round_estimate(earlier_seconds - elapsed))} left", Role.PLAIN),
+    )
 
 
 def _render_transfer_progress(step: Step, record: DisplayedStep) -> Line:
@@ -98,7 +102,7 @@ def _render_transfer_progress(step: Step, record: DisplayedStep) -> Line:
     if rate:
         spans.append((f"  {format_size(int(rate))}/s", Role.PLAIN))
     if seconds_left is not None:
-        spans.append((f"  {format_duration(seconds_left)} left", Role.PLAIN))
+        spans.append((f"  {format_short_duration(seconds_left)} left", Role.PLAIN))
     return tuple(spans)
 
 
@@ -127,7 +131,11 @@ def render_run_progress(run: DisplayedRun, width: int) -> Line:
     steps = run.procedure.steps
     share = sum(run.records[step.key].state in COMPLETED_STATES for step in steps) / len(steps)
     seconds_left = estimate_seconds_left(run) if run.is_running else None
-    label: Line = ((f"  about {format_estimate(seconds_left)} left", Role.MUTED),) if seconds_left else ()
+    label: Line = (
+        ((f"  about {format_short_duration(round_estimate(seconds_left))} left", Role.MUTED),)
+        if seconds_left
+        else ()
+    )
     bar_width = width - measure_width(label)
     if bar_width < MIN_RUN_BAR_WIDTH:
         return label if bar_width >= 0 else ()
@@ -144,9 +152,9 @@ def _choose_run_bar_role(run: DisplayedRun) -> Role:
     return Role.GOOD if is_done else Role.ADVICE
 
 
-def format_estimate(seconds: float) -> str:
-    """Format an expected duration, rounded to the nearest minute once it is that long."""
-    return format_duration(ceil(seconds) if seconds < 60 else round(seconds / 60) * 60)
+def round_estimate(seconds: float) -> int:
+    """Round an expected duration to the nearest minute once it is that long."""
+    return ceil(seconds) if seconds < 60 else round(seconds / 60) * 60
 
 
 def _render_bar(share: float, width: int) -> Line:

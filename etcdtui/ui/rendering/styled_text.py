@@ -218,7 +218,7 @@ def to_strip(line: Line, width: int, styles: Palette, base: Style) -> Strip:
 def wrap_line(line: Line, width: int, indent: int = 0) -> list[Line]:
     """Wrap at spaces to at most ``width`` cells; continuation lines are indented by ``indent``.
 
-    Each command that the line holds starts a line of its own.
+    Each command that the line holds starts a line of its own. Rich's ``Text.wrap`` has no hanging indent.
     """
     if not any(isinstance(text, Advice | ShellCommand) for text, _ in line):
         return _wrap_sentences(line, width, indent)

@@ -110,7 +110,7 @@ def format_age_if_stale(reading: Reading[Any], now: float, max_age: float) -> st
     """Return a stale reading's age, such as "40 s ago", or an empty string if it is current or missing."""
     if reading.value is None or reading.get_if_fresh(now, max_age) is not None:
         return ""
-    return f"{text.format_duration(reading.age(now))} ago"
+    return f"{text.format_short_duration(reading.age(now))} ago"
 
 
 def shorten_host_names(names: Sequence[str]) -> dict[str, str]:

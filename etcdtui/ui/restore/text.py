@@ -26,6 +26,7 @@ from etcdtui.text import (
     format_duration,
     format_large_count,
     format_number,
+    format_short_duration,
     join_with_and,
     sanitize,
 )
@@ -65,7 +66,7 @@ def render_restore_title(question: str, survey_age: float | None) -> Line:
     title: Span = (f"Restore · {question}", Role.STRONG)
     if survey_age is None:
         return (title,)
-    age_text = "just now" if survey_age < 5 else f"{format_duration(survey_age)} ago"
+    age_text = "just now" if survey_age < 5 else f"{format_short_duration(survey_age)} ago"
     return title, (f"  hosts checked {age_text}", Role.MUTED)
 
 
@@ -100,7 +101,8 @@ def render_survey_progress(
     paragraphs = [
         Paragraph(
             plain_line(
-                f"Checking every host and every backup location: {format_duration(seconds)}, 1 min at most."
+                f"Checking every host and every backup location: {format_duration(seconds)}, "
+                "a minute at most."
             )
         ),
         Paragraph(muted_line("This changes nothing. Press Esc to go back.")),
@@ -207,7 +209,7 @@ def _render_choice_heading(key: str, title: str, column: str = "") -> Paragraph:
 def _render_data_summary(name: str, revision: int | None, age: float | None, *, is_newest: bool) -> Line:
     """Render a survivor or a backup in one form, so that they can be compared."""
     facts = [f"revision {format_number(revision)}"] if revision else []
-    facts += [f"{format_duration(max(0.0, age))} old"] if age is not None else []
+    facts += [f"{format_short_duration(max(0.0, age))} old"] if age is not None else []
     return (
         (f"  {name}  ", Role.PLAIN),
         (f"{', '.join(facts)}  ", Role.MUTED),

@@ -24,7 +24,7 @@ from etcdtui.procedures.space import (
     explore_cluster,
     list_baselines,
 )
-from etcdtui.text import format_duration, format_size, sanitize
+from etcdtui.text import format_short_duration, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
 from etcdtui.ui.backups.symbols import format_backup_time
@@ -151,7 +151,7 @@ class ExplorerScreen(ReadingPage):
         entries = [
             MenuEntry(
                 stamp,
-                f"{format_duration(backup.age(now))} old, {format_size(backup.size)}",
+                f"{format_short_duration(backup.age(now))} old, {format_size(backup.size)}",
                 current=current is not None and current.stamp == stamp,
             )
             for stamp, backup in reversed(backups.items())

@@ -2,6 +2,8 @@
 
 Rows are identified by key, so cursor and order survive every refresh. Columns have a priority: if the width
 is short, the least important are dropped first, and the wide ones shrink.
+
+Textual's DataTable has no priorities, and blocks the screen for over a second with 5,000 rows.
 """
 
 from __future__ import annotations

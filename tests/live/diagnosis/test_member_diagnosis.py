@@ -165,7 +165,7 @@ FAULT_CASES = [
         match_member_state(MemberState.TLS_ERROR),
         Cause.CERTIFICATE_EXPIRED,
         RecommendedAction.REPAIR,
-        "masternode3's serving certificate expired 1 h ago",
+        "masternode3's serving certificate expired 1 hour ago",
         "TLS",
     ),
     FaultCase(
@@ -174,7 +174,7 @@ FAULT_CASES = [
         lambda observed: not observed.member(M3).is_healthy,
         Cause.CERTIFICATE_EXPIRED,
         RecommendedAction.REPAIR,
-        "masternode3's peer certificate expired 1 h ago",
+        "masternode3's peer certificate expired 1 hour ago",
         "TLS",
     ),
     FaultCase(
@@ -192,7 +192,7 @@ FAULT_CASES = [
         is_always_true,
         Cause.CLOCK_SKEW,
         RecommendedAction.REPAIR,
-        "90 s ahead",
+        "90 seconds ahead",
         "SSH",
     ),
     FaultCase(

@@ -45,7 +45,7 @@ def list_backup_answers(etcdtui):
         "maintenance": check_take_down(view, 0xA2).allowed,
         "doctor": check_backups(view)[0].code is DoctorCode.OK,
         "backups": ask(etcdtui, "backups").exit_code == 0,
-        "metrics": any(sample.endswith(" 0") for sample in samples),
+        "metrics": any(sample.endswith(" 0.0") for sample in samples),
         "repair": check_fresh_backup(etcdtui.monitor).allowed,
         "replace": bool(describe_reused_backup(view)),
     }

@@ -150,7 +150,9 @@ def test_restore_gives_advice_if_a_node_never_becomes_ready(simulate, requester,
     assert etcdtui.resume(etcdtui.prepared).ending is Ending.FAILED
     question = etcdtui.user.questions[-1]
     assert question.step == step and "Not Ready: masternode3" in question.message
-    assert "It usually takes up to 5 min" in question.message and "/var/lib/kubelet/pki" in question.message
+    assert (
+        "It usually takes up to 5 minutes" in question.message and "/var/lib/kubelet/pki" in question.message
+    )
     if requester == NODE_3:
         assert UserChoice.RETRY in question.choices
     else:

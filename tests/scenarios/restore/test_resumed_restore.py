@@ -34,7 +34,7 @@ def test_takeover_leaves_the_kubelet_alone_and_states_only_what_was_recorded(sim
     colleague.wait(15)
     operations = colleague.operations
     run = operations.take_over(operations.find_foreign_run(), "prod")
-    assert "interrupted 5 min ago" in run.message and "Took the run over from" in run.message
+    assert "interrupted 5 minutes ago" in run.message and "Took the run over from" in run.message
     assert ", taken over " in run.details[1] and summarize(colleague, run.id)["Outage"] == "none expected"
     finished = colleague.complete(operations.resume(run))
     assert not cluster.list_changes("kubelet.service")

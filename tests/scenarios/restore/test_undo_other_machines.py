@@ -65,7 +65,7 @@ def get_gate(etcdtui):
 def test_older_restore_is_refused_with_the_later_one_and_its_age(simulate):
     _, etcdtui = simulate(restore_on_two_machines, **OPTIONS)
     first, second = etcdtui.prepared
-    assert get_refusal(etcdtui, first).message == f"“{second.title}” ran later, 3 d ago, by ann@desk."
+    assert get_refusal(etcdtui, first).message == f"“{second.title}” ran later, 3 days ago, by ann@desk."
 
 
 def test_restore_of_a_colleague_is_undone_once(simulate):
@@ -76,7 +76,7 @@ def test_restore_of_a_colleague_is_undone_once(simulate):
     etcdtui.wait(60)
     etcdtui.complete(plan_undo(etcdtui, etcdtui.operations.find_restore_to_undo()))
     assert KEY in cluster.state.keys
-    assert dict(get_gate(etcdtui).facts)["Restore"] == "started 3 d ago by ann@desk"
+    assert dict(get_gate(etcdtui).facts)["Restore"] == "started 3 days ago by ann@desk"
     assert get_refusal(colleague, second).code is Refusal.NOTHING_TO_DO
     further_back = plan_undo(colleague, first)
     assert further_back.warning.startswith("The last restore was already undone")
@@ -100,7 +100,7 @@ def test_later_restore_without_a_record_is_recognised_by_the_data(simulate, evid
         inject(cluster, "stopped", NODE_1, NODE_2, NODE_3)
     refusal = get_refusal(etcdtui, first)
     assert refusal.code is Refusal.STATE_CHANGED
-    assert kept_trace in refusal.message and "ran 33 d ago" in refusal.message
+    assert kept_trace in refusal.message and "ran 33 days ago" in refusal.message
 
 
 def test_later_quorum_restore_without_a_record_is_recognised_despite_the_same_cluster_id(simulate):

@@ -143,9 +143,9 @@ def test_restore_confirmation_keeps_the_age_of_the_backup_up_to_date():
     context.now = lambda: taken + 240
     gate = step.make_gate(context)
     run = wait_at(restore_plan, step, gate)
-    assert "4 min old" in render_gate(run) and " ago" not in gate.prompt
+    assert "4 minutes old" in render_gate(run) and " ago" not in gate.prompt
     context.now = lambda: taken + 600
-    assert "10 min old" in render_gate(run)
+    assert "10 minutes old" in render_gate(run)
 
 
 def test_member_removal_confirmation_keeps_the_age_of_the_backup_up_to_date(simulate):
@@ -155,9 +155,9 @@ def test_member_removal_confirmation_keeps_the_age_of_the_backup_up_to_date(simu
     replacement = etcdtui.plan(ReplaceRequest(0xA3))
     step = replacement.get_step("remove")
     run = wait_at(replacement, step, step.make_gate(RunContext(etcdtui.monitor, RunHistory())))
-    assert "3 min old" in render_gate(run)
+    assert "3 minutes old" in render_gate(run)
     cluster.advance(420)
-    assert "10 min old" in render_gate(run)
+    assert "10 minutes old" in render_gate(run)
 
 
 def test_commands_of_later_steps_are_labelled_and_a_phrase_of_several_words_is_quoted():

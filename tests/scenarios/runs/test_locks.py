@@ -181,7 +181,7 @@ def test_breaking_a_stale_lock_requires_a_reason(simulation):
     question, reminder = user.questions
     assert question.choices == (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
     assert "john@desk started “Replace masternode2” on prod" in question.message
-    assert "last active 6 min ago" in question.message and "john@desk is running" not in question.message
+    assert "last active 6 minutes ago" in question.message and "john@desk is running" not in question.message
     assert "To break the lock, give a short reason" in reminder.message
     assert (list_done(cluster), cluster.lock_holders) == (["first"], {})
     details = "\n".join(format_run_details(etcdtui.journal.read_run(JANE)))

@@ -40,7 +40,7 @@ def back_up_and_damage_member(cluster, etcdtui):
 def test_replacement_with_a_fresh_backup_names_it_and_shows_the_backup_step_as_skipped(simulate):
     _, etcdtui = simulate(back_up_and_damage_member, delays=SHORT_DELAYS)
     plan, user = etcdtui.plan(ReplaceRequest(0xA3)), User()
-    assert dict(plan.summary)["Backup"].endswith("(2 min old)")
+    assert dict(plan.summary)["Backup"].endswith("(2 minutes old)")
     assert etcdtui.complete(plan, user).incomplete == ""
     assert render_rows(plan, user.events)[1].startswith("– 2 Take a backup skipped Using the backup")
     assert ("take", StepState.SKIPPED) in user.states

@@ -126,8 +126,8 @@ def test_debrief_of_a_flawless_drill_lists_no_mistakes_or_extra_steps():
         manual_actions=(ManualAction(1060.0, "start", M3),),
     )
     assert debrief.goal_reached
-    assert debrief.outcome.startswith("The goal was reached after 1 min. All 3000 keys are intact")
-    assert debrief.causes == ("You found the cause after 25 s: masternode3, process ended.",)
+    assert debrief.outcome.startswith("The goal was reached after 1 minute. All 3000 keys are intact")
+    assert debrief.causes == ("You found the cause after 25 seconds: masternode3, process ended.",)
     assert not debrief.unnecessary_steps and not debrief.mistakes_made
     assert set(debrief.mistakes_avoided) == {Mistake.NEEDLESSLY_REPLACED, Mistake.HEALTHY_REMOVED}
 
@@ -165,7 +165,7 @@ def test_doing_what_the_solution_says_gives_a_clean_debrief(drill):
 def test_debrief_reports_a_wrong_or_missing_diagnosis():
     other = evaluate_named_drill("member-down", diagnoses=(RecordedDiagnosis(1004.0, M3, Cause.STARTING),))
     assert other.causes == (
-        "masternode3 was diagnosed after 4 s as “starting”; the cause was “process ended”.",
+        "masternode3 was diagnosed after 4 seconds as “starting”; the cause was “process ended”.",
     )
     assert evaluate_named_drill("member-down").causes == (
         "The diagnosis for masternode3 was “process ended”.",

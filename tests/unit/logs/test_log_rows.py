@@ -96,4 +96,4 @@ def test_skew_is_flagged_only_if_hosts_certainly_differ(offset, error, is_flagge
     notice = find_measured_skew(
         [HostView("a", "", facts=Reading(facts)), HostView("b", "", facts=Reading(other_facts))]
     )
-    assert (notice is not None and "clock of b is 10 s ahead" in notice.message) is is_flagged
+    assert (notice is not None and "clock of b is 10 seconds ahead" in notice.message) is is_flagged

@@ -71,7 +71,7 @@ def test_status_shows_a_running_defragmentation_and_advises_waiting() -> None:
     (first,) = (finding for finding in assess_cluster(view).findings if finding.member_id)
     status = status_to_json(assess_cluster(view))
     assert status["members"][2]["cause"] == first.cause == "being-defragmented"
-    assert first.severity is Severity.ADVICE and "3 min so far" in first.summary
+    assert first.severity is Severity.ADVICE and "3 minutes so far" in first.summary
     assert first.step is not None and first.step.kind is NextStepKind.WAIT
 
 

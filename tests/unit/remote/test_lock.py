@@ -328,7 +328,7 @@ class TestLockVisibility:
             replace(held, seconds_since_refresh=58.0), replace(held, seconds_since_refresh=2.0), None
         )
         assert finding.severity is Severity.ADVICE
-        assert finding.summary == "Running: “Replace m3” by jane@laptop, for 14 min."
+        assert finding.summary == "Running: “Replace m3” by jane@laptop, for 14 minutes."
         assert "Held on: masternode1 and masternode2." in finding.evidence_text
 
     def test_lock_on_an_unreachable_host_is_reported_as_last_seen(self):
@@ -344,28 +344,30 @@ class TestLockVisibility:
             f for f in collect_findings(view, assess_cluster_health(view)) if f.key.startswith("lock-")
         ]
         assert finding.severity is Severity.ADVICE
-        assert finding.summary == "masternode2 had a lock when it was last reached, 3 min ago."
+        assert finding.summary == "masternode2 had a lock when it was last reached, 3 minutes ago."
         assert "jane@laptop" in finding.evidence_text and "may be gone" in finding.next_step
 
     def test_stale_lock_gives_a_warning(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 4000.0, 3700.0)
         (finding,) = self.collect_lock_findings(held)
         assert finding.severity is Severity.WARNING
-        assert finding.summary.startswith("Interrupted: ") and "1 h 1 m ago" in finding.summary
+        assert finding.summary.startswith("Interrupted: ") and "1 hour and 1 minute ago" in finding.summary
         assert "will offer to break the lock" in finding.next_step
 
     def test_lock_not_refreshed_recently_shows_when_it_was_last_active(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 840.0, 177.0)
         (finding,) = self.collect_lock_findings(held)
         assert finding.severity is Severity.ADVICE
-        assert "last active 3 min ago" in finding.evidence_text, "the 3 s since the last probe are added"
-        assert "after 5 min of inactivity" in finding.next_step
+        assert "last active 3 minutes ago" in finding.evidence_text, (
+            "the 3 seconds since the last probe are added"
+        )
+        assert "after 5 minutes of inactivity" in finding.next_step
 
     def test_lock_of_an_abandoned_run_is_reported_as_interrupted(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 840.0, 12.0, end_reason="it was abandoned")
         (finding,) = self.collect_lock_findings(held)
         assert finding.severity is Severity.WARNING
-        assert finding.summary == "Interrupted: “Replace m3” by jane@laptop, 15 s ago."
+        assert finding.summary == "Interrupted: “Replace m3” by jane@laptop, 15 seconds ago."
         assert "it was abandoned" in finding.evidence_text
         assert ":resume" not in finding.next_step
         for key in (WriteKey.RESUME, WriteKey.UNDO_RESTORE):

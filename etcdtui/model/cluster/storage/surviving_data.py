@@ -16,7 +16,7 @@ from datetime import datetime
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.revision_bump import format_revision_count, includes_revision_bump
 from etcdtui.model.membership.cluster_version import ClusterVersion
-from etcdtui.text import format_duration, format_number, join_with_and
+from etcdtui.text import format_number, format_short_duration, join_with_and
 
 FIRST_REVISION = 1  # of an etcd without any write
 CLOCK_MARGIN_SECONDS = 300.0  # between the time of a backup and that of a write, which different clocks gave
@@ -198,7 +198,7 @@ def describe_survivor(
         return f"{survivor.name} holds the data of another cluster."
     write_time = ""
     if survivor.last_write_time is not None:
-        write_time = f", written {format_duration(now - survivor.last_write_time)} ago"
+        write_time = f", written {format_short_duration(now - survivor.last_write_time)} ago"
     description = (
         f"{survivor.name} {survivor.state}: revision {format_number(position.revision)}{write_time}."
     )
@@ -259,7 +259,7 @@ class BackupGap:
     def describe_age(self) -> str:
         """Return the backup's age if data is known to have been written after it, otherwise ""."""
         is_older = self.seconds is not None and self.seconds > 0
-        return format_duration(self.backup_age) if is_older and self.backup_age is not None else ""
+        return format_short_duration(self.backup_age) if is_older and self.backup_age is not None else ""
 
     @property
     def is_behind(self) -> bool:

@@ -16,7 +16,7 @@ from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.host_evidence_text import describe_container
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.failures import Fault
-from etcdtui.text import format_duration, join_with_and
+from etcdtui.text import format_duration, format_short_duration, join_with_and
 
 API_DOWN_PAGE = "api-down"
 _MAX_LOOP_SECONDS = 600.0  # for a short run and the kubelet's back-off
@@ -201,7 +201,7 @@ def _diagnose_start(server: ApiServerInspection) -> Diagnosis | None:
     is_on_its_way = newest.state == "running" or (newest.is_init and not newest.has_failed)
     if not is_on_its_way or _hides_lost_etcd(server) or age >= Cause.API_STARTING.info.wait_seconds:
         return None
-    reason = EvidenceRow("Container", f"{newest.name} was started {format_duration(age)} ago")
+    reason = EvidenceRow("Container", f"{newest.name} was started {format_short_duration(age)} ago")
     return Diagnosis(Cause.API_STARTING, "the server is starting", (reason,))
 
 

@@ -93,7 +93,7 @@ def test_copied_backup_keeps_its_original_age():
         for candidate in collect_findings(view, assess_cluster_health(view))
         if candidate.key == "backup"
     )
-    assert finding.summary == "The last backup is 30 h old."
+    assert finding.summary == "The last backup is 30 hours old."
 
 
 @pytest.mark.parametrize("location", [LOCAL_MACHINE, Location(LocationKind.STORE, "nexus")])

@@ -391,7 +391,7 @@ def test_fault_that_is_absent_during_the_profile_is_reported_from_the_log():
     report = diagnose(view)
     assert (report.cause, report.confidence) == (Cause.SLOW, Confidence.UNSURE)
     assert {Cause.WRITE_LOAD, Cause.LARGE_READS, Cause.SLOW_NETWORK} <= set(report.alternative_causes)
-    assert str(report.reasons[2]).startswith("Last seen: 20 s ago")
+    assert str(report.reasons[2]).startswith("Last seen: 20 seconds ago")
     assert [(entry.name, entry.count) for entry in report.log_entries] == [("slow-apply", 3)]
     assert [(item.code, item.severity) for item in list_member_findings(view)] == [
         (FindingCode.REQUESTS_SLOW, Severity.ADVICE)

@@ -291,7 +291,7 @@ def test_unresponsive_member_may_be_hung_if_another_member_responds_without_quor
             10,
             "certificate has expired",
             Cause.CERTIFICATE_EXPIRED,
-            "masternode3's serving certificate expired 1 h ago",
+            "masternode3's serving certificate expired 1 hour ago",
         ),
         (9, "certificate is not yet valid", Cause.CERTIFICATE_NOT_YET_VALID, "not valid yet"),
         (
@@ -745,7 +745,7 @@ def test_clock_skew_is_diagnosed_only_if_the_clock_differs_from_the_other_hosts(
     report = diagnose_node3(
         ALL_HEALTHY, make_probe(make_attempts(), make_inspection(RUNNING, clock_offset=-90.0))
     )
-    assert report.cause is Cause.CLOCK_SKEW and "90 s behind" in report.one_line_text
+    assert report.cause is Cause.CLOCK_SKEW and "90 seconds behind" in report.one_line_text
     facts = [make_host_view(n).facts.value for n in (1, 2, 3)]
     equally_skewed = tuple(
         make_host_view(n, facts=Reading(replace(f, clock_offset=-90.0), NOW - 3))
@@ -768,7 +768,9 @@ def find_clock_problem(view, member_id, probe):
 def test_clock_problem_is_still_described_when_another_cause_ranks_higher():
     late = make_probe(make_attempts(REFUSED), make_inspection(make_exited_container(143), clock_offset=-90.0))
     assert diagnose_node3(NODE3_DOWN, late).cause is Cause.PROCESS_EXITED
-    assert find_clock_problem(NODE3_DOWN, 0xA3, late).summary == "The clock on masternode3 is 90 s behind"
+    assert (
+        find_clock_problem(NODE3_DOWN, 0xA3, late).summary == "The clock on masternode3 is 90 seconds behind"
+    )
     assert not find_clock_problem(
         NODE3_DOWN, 0xA3, make_probe(make_attempts(REFUSED), make_inspection(make_exited_container(143)))
     )
@@ -789,7 +791,7 @@ def test_expiring_certificate_or_filling_disk_is_diagnosed_only_if_nothing_else_
     )
     assert (
         report.cause is Cause.CERTIFICATE_EXPIRING
-        and report.summary == "a certificate on masternode3 expires in 5 d"
+        and report.summary == "a certificate on masternode3 expires in 5 days"
     )
     assert report.command == "oc delete secret -n openshift-etcd etcd-peer-masternode3"
     assert (

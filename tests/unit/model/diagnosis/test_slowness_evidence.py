@@ -80,12 +80,12 @@ def test_stalled_fsyncs_since_the_start_count_only_on_a_young_process(uptime, ca
 @pytest.mark.parametrize(
     ("changes", "ending"),
     [
-        ({"is_log_truncated": True, "metrics": DiskMetrics(window=6)}, "was seen in the last 6 s"),
-        ({}, "no stall was seen in the last 5 min"),
-        ({"lifetime": DiskMetrics(window=40)}, "no stall was seen in the last 40 s"),
-        ({"log_events": make_log([30], 0, LogEventKind.ELECTION)}, "no stall was seen in the last 5 min"),
-        ({"log_events": make_log([30], 0.9)}, "stalled for 0.9 s or more in the last 5 min"),
-        ({"lifetime": DiskMetrics(window=40, requests=ONE_STALL)}, "0.5 s or more in the last 40 s"),
+        ({"is_log_truncated": True, "metrics": DiskMetrics(window=6)}, "was seen in the last 6 seconds"),
+        ({}, "no stall was seen in the last 5 minutes"),
+        ({"lifetime": DiskMetrics(window=40)}, "no stall was seen in the last 40 seconds"),
+        ({"log_events": make_log([30], 0, LogEventKind.ELECTION)}, "no stall was seen in the last 5 minutes"),
+        ({"log_events": make_log([30], 0.9)}, "stalled for 0.9 s or more in the last 5 minutes"),
+        ({"lifetime": DiskMetrics(window=40, requests=ONE_STALL)}, "0.5 s or more in the last 40 seconds"),
     ],
 )
 def test_healthy_diagnosis_names_the_observed_period_and_a_single_stall(changes, ending):

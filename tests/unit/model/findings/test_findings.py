@@ -404,9 +404,9 @@ def test_low_disk_space_clock_skew_and_expiring_certificates_are_reported():
         hosts=(make_host_view(1, facts=Reading(bad, NOW)), make_host_view(2), make_host_view(3))
     )
     assert "3.0M of 100M free" in get_finding(view, "disk").evidence_text
-    assert "is 90 s behind" in get_finding(view, "clock").summary
+    assert "is 90 seconds behind" in get_finding(view, "clock").summary
     certificates = get_finding(view, "certificate")
-    assert certificates.severity is Severity.CRITICAL and certificates.summary.endswith("expired 3 d ago.")
+    assert certificates.severity is Severity.CRITICAL and certificates.summary.endswith("expired 3 days ago.")
     assert "soon.crt" in certificates.evidence_text and "fine.crt" not in certificates.evidence_text
 
 
@@ -427,20 +427,20 @@ def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_pre
     gib, hour = 1024 * MIB, 3600.0
     filling = tuple((NOW - n * hour, (50 - n) * gib) for n in range(10, 0, -1))
     first = get_finding(make_healthy_view(hosts=(replace(make_host_view(1), disk_history=filling),)), "disk")
-    assert first.summary == "masternode1's etcd disk will be full in 2 d 2 h."
-    assert "Growth: 1.0G per hour over the last 10 h" in first.evidence_text
+    assert first.summary == "masternode1's etcd disk will be full in 2 days and 2 hours."
+    assert "Growth: 1.0G per hour over the last 10 hours" in first.evidence_text
     expiring = (Certificate("/x/etcd-peer-masternode1.crt", NOW + 86400 * 5),)
     second = get_finding(
         make_healthy_view(hosts=(make_changed_host(1, certificates=expiring),)), "certificate"
     )
-    assert second.summary == "A certificate on masternode1 expires in 5 d."
+    assert second.summary == "A certificate on masternode1 expires in 5 days."
     third = get_finding(
         make_healthy_view(
             hosts=(make_changed_host(1, time_source=TimeSource("ntp1", 0.1, 5 * hour)), make_host_view(2))
         ),
         "clock",
     )
-    assert "no time server" in third.summary and "5 h ago" in third.evidence_text
+    assert "no time server" in third.summary and "5 hours ago" in third.evidence_text
     for finding in (first, second, third):
         assert finding.next_step.startswith("Press F on masternode1 to ") and finding.member_id == 0xA1
 
@@ -456,7 +456,7 @@ def test_brief_isolated_or_reversed_disk_growth_gives_no_finding():
 
 def test_local_clock_is_blamed_when_all_hosts_agree_with_each_other():
     view = make_healthy_view(hosts=tuple(make_changed_host(n, clock_offset=-30.0) for n in (1, 2, 3)))
-    assert get_finding(view, "clock").summary == "This machine's clock is 30 s ahead."
+    assert get_finding(view, "clock").summary == "This machine's clock is 30 seconds ahead."
     alone = make_healthy_view(
         hosts=(make_changed_host(1, clock_offset=-30.0), make_host_view(2), make_host_view(3))
     )
@@ -631,7 +631,7 @@ def test_certificates_that_expire_together_give_a_single_finding():
         )
         if "certificate" in f.key
     )
-    assert finding.summary.endswith("expired 1 h ago.") and finding.severity is Severity.CRITICAL
+    assert finding.summary.endswith("expired 1 hour ago.") and finding.severity is Severity.CRITICAL
     assert all(name in finding.evidence_text for name in names)
     assert finding.next_step.startswith("Press F on masternode1")
 
@@ -659,7 +659,7 @@ def test_missing_old_and_incomplete_backups_are_reported():
     assert facts is not None
     old = replace(facts, backups=tuple(replace(f, modified=NOW - 86400 * 3) for f in facts.backups))
     assert (
-        "3 d old"
+        "3 days old"
         in get_finding(
             make_healthy_view(hosts=(make_host_view(2, facts=Reading(old, NOW)),)), "backup"
         ).summary
@@ -681,7 +681,7 @@ def test_backup_dated_in_the_future_does_not_count_as_recent():
     old = (replace(f, modified=NOW - 86400 * 3) for f in facts.backups)
     both = replace(facts, backups=(*files, *old))
     assert (
-        "3 d old"
+        "3 days old"
         in get_finding(
             make_healthy_view(hosts=(make_host_view(2, facts=Reading(both, NOW)),)), "backup"
         ).summary
@@ -797,7 +797,7 @@ def test_expired_certificate_is_merged_into_the_tls_handshake_finding():
     )
     first, *others = list_findings(view)
     assert first.summary == "masternode3: TLS handshake is failing"
-    assert "A certificate on masternode3 expired 1 h ago." in first.evidence_text
+    assert "A certificate on masternode3 expired 1 hour ago." in first.evidence_text
     assert not [f for f in others if "certificate" in f.key]
 
 

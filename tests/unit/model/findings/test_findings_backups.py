@@ -62,7 +62,7 @@ def test_recent_verified_backup_off_the_cluster_is_reported_as_good():
         make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), make_verified_copy(NEXUS, 2)), "backup"
     )
     assert finding.severity is Severity.GOOD
-    assert "off the cluster: 2 h old" in finding.summary
+    assert "off the cluster: 2 hours old" in finding.summary
     assert finding.evidence_text == f"Backup: {stamp_hours_ago(2)}, on this machine and in “nexus”."
 
 
@@ -111,9 +111,9 @@ def test_verified_backup_older_than_the_configured_limit_is_reported():
         make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(1)),
     )
     finding = get_single_finding(view, "backup")
-    assert finding.summary == "The last verified backup is 30 h old."
+    assert finding.summary == "The last verified backup is 30 hours old."
     assert (
-        f"Age: 30 h (limit 24 h). Backup: {stamp_hours_ago(30)}, on this machine and in “nexus”. "
+        f"Age: 30 hours (limit 24 hours). Backup: {stamp_hours_ago(30)}, on this machine and in “nexus”. "
         f"Not verified: {stamp_hours_ago(1)}, on this machine." == finding.evidence_text
     )
     assert get_single_finding(replace(view, max_backup_age=36 * 3600.0), "backup").severity is Severity.GOOD
@@ -125,7 +125,7 @@ def test_backup_dated_in_the_future_does_not_count_as_recent():
         "dated in the future" in finding.summary and "Compare this machine's clock" in finding.evidence_text
     )
     assert (
-        "2 h old"
+        "2 hours old"
         in get_single_finding(
             make_view_with_copies(
                 make_verified_copy(LOCAL_MACHINE, -48), make_verified_copy(LOCAL_MACHINE, 2)
@@ -134,7 +134,7 @@ def test_backup_dated_in_the_future_does_not_count_as_recent():
         ).summary
     )
     assert (
-        "30 h old"
+        "30 hours old"
         in get_single_finding(
             make_view_with_copies(
                 make_verified_copy(LOCAL_MACHINE, -48), make_verified_copy(LOCAL_MACHINE, 30)
@@ -151,12 +151,15 @@ def test_backup_dated_in_the_future_does_not_count_as_recent():
 def test_backup_that_exists_only_on_the_cluster_is_reported():
     hosts, copies = put_copy_on_host(make_verified_copy(NODE1_LOCATION, 2))
     finding = get_single_finding(make_view_with_copies(*copies, hosts=hosts), "backup")
-    assert finding.summary == "The last backup (2 h old) is on the cluster only."
+    assert finding.summary == "The last backup (2 hours old) is on the cluster only."
     assert "on masternode1" in finding.evidence_text
     older = get_single_finding(
         make_view_with_copies(*copies, make_verified_copy(LOCAL_MACHINE, 50), hosts=hosts), "backup"
     )
-    assert "off the cluster is 2 d 2 h old" in older.summary and stamp_hours_ago(50) in older.evidence_text
+    assert (
+        "off the cluster is 2 days and 2 hours old" in older.summary
+        and stamp_hours_ago(50) in older.evidence_text
+    )
 
 
 def test_local_copy_is_not_off_the_cluster_when_etcdtui_runs_on_a_cluster_host():

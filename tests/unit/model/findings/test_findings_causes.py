@@ -54,7 +54,7 @@ def test_expired_peer_certificates_are_reported_next_to_the_lost_quorum():
     assert first.key == "quorum"
     critical = [f for f in others if f.severity is Severity.CRITICAL]
     assert [f.subject for f in critical] == ["masternode1", "masternode2", "masternode3"]
-    assert "expired 1 h ago" in critical[0].summary
+    assert "expired 1 hour ago" in critical[0].summary
 
 
 @pytest.mark.tier("ci")

@@ -53,7 +53,7 @@ def test_chrony_tracking_output_is_parsed_and_described() -> None:
     stale = parse_tracking(f"{text}Ref time (UTC)  : Fri Dec 18 09:00:00 2026\n", 1_797_599_400.0)
     assert (
         stale.is_unsynchronized
-        and describe_time_source(stale) == "chrony has not heard from ntp1 for 4 h 10 m"
+        and describe_time_source(stale) == "chrony has not heard from ntp1 for 4 hours and 10 minutes"
     )
 
 

@@ -113,6 +113,6 @@ def test_earlier_restore_cannot_be_undone_before_a_later_restore(tmp_path: Path)
         record.write(NOW + 61, entry.kind, entry.step, **entry.facts)
     record.write(NOW + 62, "finished", ending="done", sentence="It is restored.")
     record.close()
-    with pytest.raises(NotAllowed, match="“Restore it again” ran later, 0 s ago"):
+    with pytest.raises(NotAllowed, match="“Restore it again” ran later, 0 seconds ago"):
         operations.plan(UndoRequest(first.id))
     require_undoable_restore(journal.read_run(second.id), journal.list_runs(), NOW + 63)
