@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import re
 import sys
 from collections import Counter
 from unittest import mock
@@ -132,7 +133,11 @@ def _undo(world, run_id):
         world.log(f"refused: {error}")
         return False
     finished = Attendant(world, undo).attend()
-    if finished.ending is not Ending.DONE:  # this user stops at a wait that asks twice, as for a rollout
+    if finished.ending is not Ending.DONE:  # as at a long rollout, or at a host that it needs off
+        for name in re.findall(r"etcd on (\S+) is responding, so it is not off\. Power", finished.message):
+            world.log(f"by the user: power {name} off")
+            world.cluster.hosts[name].power_off()
+            world.referee.observe()
         world.etcdtui.wait(LOCK_STALE_SECONDS + 30)
         assert world.etcdtui.operations.advise_after_run(undo.procedure.id).kind is NextStepKind.RESUME
         finished = Attendant(world, undo).attend(resumes=True)
