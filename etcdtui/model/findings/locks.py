@@ -92,7 +92,7 @@ def _make_state_rows(lock: Lock) -> Iterator[EvidenceRow]:
     progress = lock.progress
     if progress.state is not RunState.UNKNOWN:
         label = "Last state" if lock.is_interrupted else "State"
-        yield EvidenceRow(label, f"{progress.state}, for {text.format_duration(lock.state_age)}")
+        yield EvidenceRow(label, f"{progress.state}, for {text.format_short_duration(lock.state_age)}")
     if lock.is_restore or lock.is_replacement:
         nodes = progress.changed_nodes
         yield EvidenceRow("Changed", "unknown" if nodes is None else text.join_with_and(nodes) or "nothing")

@@ -233,7 +233,7 @@ def test_confirmation_that_is_typed_days_later_is_asked_again(simulate):
     cluster.scheduler.skip(3 * DAY)
     confirm(user)
     user.run.wait(600)
-    assert "3 d" in dict(user.questions[-1].gate.facts)["Backup"]
+    assert "3 days" in dict(user.questions[-1].gate.facts)["Backup"]
     assert len(cluster.voting_hosts) == 3 and not cluster.lock_holders
 
 

@@ -561,7 +561,7 @@ class FakeHandle:
 
 @dataclass
 class FakeInterruptedRun:
-    message: str = "A backup of prod was interrupted 14 min ago at step 2 of 3 (take the backup)."
+    message: str = "A backup of prod was interrupted 14 minutes ago at step 2 of 3 (take the backup)."
     current_state: str = "The job has ended with exit code 0; both files are there."
     state_from_record: bool = False
     other_step: str = ""
