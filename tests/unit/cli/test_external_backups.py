@@ -374,7 +374,7 @@ def test_rehearse_reports_each_bad_archive_and_continues(tmp_path, capsys):
     report = json.loads(capsys.readouterr().out)["rehearsals"]
     assert [item["restored"] for item in report] == [False, None, None, False, False]
     series = [line for line in metrics.read_text().splitlines() if line.startswith("etcdtui_rehearsal_succ")]
-    assert len(series) == len(set(series)) == 4 and all(line.endswith(" 0") for line in series)
+    assert len(series) == len(set(series)) == 4 and all(line.endswith(" 0.0") for line in series)
 
 
 @pytest.mark.parametrize(

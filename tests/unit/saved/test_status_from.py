@@ -148,7 +148,7 @@ def test_firing_etcd_alert_is_a_finding_with_its_age_at_the_collection(gather, t
     rules = {"data": {"groups": [{"rules": [{"alerts": alerts}]}]}}
     gather.extra_files["monitoring/prometheus/rules.json"] = json.dumps(rules)
     (finding,) = find_findings(read_status(gather.save(tmp_path)), "alert-firing")
-    assert finding["sentence"] == "etcdHighFsyncDurations is firing (started 20 min ago)."
+    assert finding["sentence"] == "etcdHighFsyncDurations is firing (started 20 minutes ago)."
 
 
 @pytest.mark.parametrize(("age", "severity"), [(7200, "warning"), (3 * DAY, "advice")])
