@@ -12,9 +12,8 @@ from etcdtui.guidance.step_text import list_step_details
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.reports.run_steps import StepResult, describe_incompleteness, list_step_results
-from etcdtui.text import format_count, sanitize, sanitize_lines
+from etcdtui.text import format_count, format_short_duration, sanitize, sanitize_lines
 
 DETAIL_INDENT = " " * 10  # of the commands and the message below a step
 
@@ -148,7 +147,7 @@ def _format_columns(number: str, started: str, duration: str, result: str, title
 def _format_step(step: StepResult, *, is_alive: bool) -> list[str]:
     """Format a step's row, followed by its commands and its message."""
     started = "" if step.started_at is None else _format_time(step.started_at)
-    duration = "" if step.started_at is None else format_elapsed(step.seconds)
+    duration = "" if step.started_at is None else format_short_duration(step.seconds, "s")
     result = step.describe_state(is_run_alive=is_alive)
     details = [
         *(f"on {host} $ {command}" for host, command in step.commands),

@@ -62,7 +62,7 @@ def test_host_that_is_switched_on_during_the_outage_blocks_the_next_change(simul
 @CI
 def test_result_and_report_state_the_outage(simulate):
     _, etcdtui = simulate(lose_two_hosts)
-    sentence = "The API was back within 4 min of the start of this run."  # a limit is rounded up
+    sentence = "The API was back within 4 minutes of the start of this run."  # a limit is rounded up
     assert sentence in etcdtui.complete(etcdtui.plan_restore()).message and sentence in etcdtui.user.output
 
 

@@ -10,7 +10,7 @@ from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT
 from etcdtui.procedures.journal.reader import JournalEntry, PlannedStep
 from etcdtui.procedures.replace.guard_reminder import find_guard_reminders
 from etcdtui.procedures.replace.steps.operator_steps import GUARD_OFF_KEY
-from etcdtui.procedures.reports.durations import find_earlier_durations, format_elapsed, measure_step_seconds
+from etcdtui.procedures.reports.durations import find_earlier_durations, measure_step_seconds
 from etcdtui.procedures.reports.run_steps import describe_incompleteness, list_step_results
 from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
 from etcdtui.procedures.restore.plan import build
@@ -191,7 +191,3 @@ def test_expected_time_comes_from_the_newest_complete_run_that_really_ran_the_st
     assert earlier.seconds == {"take": 40}
     assert earlier.add_up(["take", "verify"]) == 42
     assert earlier.add_up(["take", "upload"]) is None
-
-
-def test_elapsed_time_keeps_its_seconds_for_an_hour():
-    assert list(map(format_elapsed, (59.9, 60, 125, 3660))) == ["59 s", "1 min 00 s", "2 min 05 s", "1 h 1 m"]

@@ -274,7 +274,7 @@ def test_host_with_a_skewed_clock_is_not_proposed_and_needs_a_phrase() -> None:
     )
     assert make_restore_decision(survey).recovery.host != "masternode1"
     risks = make_restore_decision(survey, host="masternode1").accept
-    assert [risk.phrase for risk in risks if "30 s behind" in risk.sentence] == ["masternode1 may fail"]
+    assert [risk.phrase for risk in risks if "30 seconds behind" in risk.sentence] == ["masternode1 may fail"]
 
 
 def test_skewed_local_clock_does_not_rule_out_any_host() -> None:

@@ -32,7 +32,7 @@ def watch_script(restore_sandbox: RestoreSandbox, output: str, quiet: float = 0.
 def test_normal_wait_for_a_container_to_stop_raises_no_alarm(sandbox: RestoreSandbox) -> None:
     status = watch_script(sandbox, f"{WAITING_OUTPUT}{'.' * 8}")
     assert (
-        status.message == "It has waited 8 s for the container etcd to stop (usually up to 40 s)."
+        status.message == "It has waited 8 seconds for the container etcd to stop (usually up to 40 seconds)."
         and not status.alarm
     )
 
@@ -43,7 +43,7 @@ def test_long_wait_raises_an_alarm_that_names_the_container_and_how_to_stop_it(
     sandbox.set_running("etcd")
     sandbox.recovery_host.path("/etc/kubernetes/manifests/etcd-pod.yaml").unlink()
     status = watch_script(sandbox, f"{WAITING_OUTPUT}{'.' * 45}")
-    assert "waited 45 s for the container etcd to stop (usually up to 40 s)" in status.alarm
+    assert "waited 45 seconds for the container etcd to stop (usually up to 40 seconds)" in status.alarm
     assert "it is still running (crictl: 0123456789abcdef Running etcd)" in status.alarm
     assert "sudo crictl stop ID" in status.alarm
     assert status.alarm_key == "etcd" and "etcd-pod.yaml" not in status.alarm
