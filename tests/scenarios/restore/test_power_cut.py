@@ -109,7 +109,7 @@ def test_result_and_record_of_a_quorum_restore_keep_the_discarded_entries_the_ca
     cluster.hosts[NODE_1].discarded_entry_count = 2
     assert "etcd discarded 2 entries" in etcdtui.complete(etcdtui.plan_quorum_restore()).message
     (entry,) = list_run_entries((), read_finished_runs(etcdtui.monitor), cluster.now)
-    cause, outage = (detail.text for detail in entry.details)
+    outage, cause = (detail.text for detail in entry.details)
     assert "quorum was lost" in cause and "The API was back within" in outage
 
 
