@@ -14,7 +14,7 @@ from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
-from etcdtui.text import format_count, format_duration, sanitize
+from etcdtui.text import format_count, format_short_duration, sanitize
 
 MAX_LINE_LENGTH = 4000  # characters
 
@@ -55,7 +55,7 @@ def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
     step_count = format_count(len(procedure.steps), "step")
     length = ("Length", step_count)
     if has_time_estimates(procedure):
-        length = ("Time", f"about {format_duration(estimate_total_seconds(procedure))} in {step_count}")
+        length = ("Time", f"about {format_short_duration(estimate_total_seconds(procedure))} in {step_count}")
     rows = (*procedure.summary_with_outage, *procedure.identity_summary, *procedure.unread_summary, length)
     for label, fact in rows:
         yield TextLine(Advice(f"{label:<9}", fact), indent=2)
@@ -73,7 +73,9 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
     yield from (TextLine(reason, indent=2) for reason in procedure.reasons)
     for number, step in enumerate(procedure.steps, 1):
         yield TextLine()
-        time_text = f"   about {format_duration(step.duration)}" if has_time_estimates(procedure) else ""
+        time_text = (
+            f"   about {format_short_duration(step.duration)}" if has_time_estimates(procedure) else ""
+        )
         host_text = f" on {step.host}" if step.host and step.host not in step.title else ""
         yield TextLine(f"{number:>3}. {step.title}{host_text}{time_text}", LineKind.STEP)
         yield TextLine(step.explanation, indent=5)

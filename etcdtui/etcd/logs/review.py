@@ -21,7 +21,7 @@ from etcdtui.model.logs.episodes import LogEpisode, group_periods
 from etcdtui.model.logs.formatting import format_took
 from etcdtui.model.logs.routine import MAX_PEER_SILENCE_SECONDS, Routine, RoutineEvent, RoutineKind
 from etcdtui.model.logs.summary import WarningCounter
-from etcdtui.text import format_count, format_duration, join_with_and
+from etcdtui.text import format_count, format_short_duration, join_with_and
 
 FOLD_SECONDS = 600.0  # Elections with a shorter pause between them may share a line.
 MAX_UNFOLDED_ELECTIONS = 3
@@ -109,7 +109,8 @@ def _list_elections(
             start, end, winner = group[0].at, group[-1].at, _name_member(winners[group[-1]], names_by_id)
             text = f"{winner} elected leader"
             if len(group) > 1:
-                text = f"{len(group):,} elections in {format_duration(end - start)}, the last won by {winner}"
+                span = format_short_duration(end - start)
+                text = f"{len(group):,} elections in {span}, the last won by {winner}"
             yield LoggedEvent(start, end, text, is_election=True)
 
 

@@ -35,7 +35,7 @@ from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.formatting import format_took
 from etcdtui.model.logs.member_history import LeaderGap, MemberHistory
 from etcdtui.model.logs.routine import RESTART_LOOP_SECONDS, SLOW_LOOP_SECONDS, Routine, list_looping_starts
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 
 MIN_LEADERLESS_SECONDS = 3 * STALL_SECONDS  # A shorter time without a leader counts as an election.
 MIN_SEVERE_WAIT_SECONDS = 10.0  # One such wait outlasts the timeouts of requests and probes.
@@ -99,7 +99,7 @@ class LogEpisode:
                 return signs if self.worst is None else f"waits of up to {format_took(self.worst)}: {signs}"
             case EpisodeKind.NO_LEADER:
                 extent = f"{times}, for up to" if times else " for"
-                return f"no leader{extent} {format_duration(self.worst or 0.0)}"
+                return f"no leader{extent} {format_short_duration(self.worst or 0.0)}"
             case EpisodeKind.ELECTIONS:
                 return f"lost its leader{times}"
             case EpisodeKind.CRASHES:
@@ -107,7 +107,7 @@ class LogEpisode:
             case EpisodeKind.KILLS:
                 return f"started again{times} without having shut down"
             case EpisodeKind.RESTART_LOOP:
-                return f"started{times} in {format_duration(self.end - self.start)}"
+                return f"started{times} in {format_short_duration(self.end - self.start)}"
 
 
 def find_episodes(

@@ -9,7 +9,7 @@ from enum import Enum, auto
 
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Severity
-from etcdtui.text import format_duration
+from etcdtui.text import format_short_duration
 
 
 class Outcome(Enum):
@@ -55,7 +55,7 @@ class HistoryEntry:
             return f"{self.count:,} times within {format_upper_bound(seconds)}{state}"
         if self.outcome is Outcome.RECORDED:
             return ""
-        duration = format_duration(max(1.0, seconds))
+        duration = format_short_duration(max(1.0, seconds))
         if self.outcome is Outcome.UNKNOWN:
             return f"no longer reported after {duration}"
         duration = duration if self.is_start_known else f"at least {duration}"
@@ -71,7 +71,7 @@ def make_rollout(operator: str, start: float, end: float, outcome: Outcome) -> H
 
 def format_upper_bound(seconds: float) -> str:
     unit = 60 if seconds > 60 else 1
-    return format_duration(max(1, math.ceil(seconds / unit) * unit))
+    return format_short_duration(max(1, math.ceil(seconds / unit) * unit))
 
 
 def sort_entries(entries: Iterable[HistoryEntry]) -> tuple[HistoryEntry, ...]:
