@@ -119,7 +119,7 @@ def test_guard_that_blocks_a_ready_successor_is_turned_off_after_a_question(simu
     user.at("guard off", StepState.WAITING, lambda: times.append(cluster.now))
     etcdtui.complete(etcdtui.prepared, user)
     question = next(question for question in user.questions if question.step == "guard off")
-    assert "has been Ready for 3 min" in dict(question.gate.facts)["Why"]
+    assert "has been Ready for 3 minutes" in dict(question.gate.facts)["Why"]
     assert times[1] - times[0] >= GUARD_REPORT_SECONDS and not outage
     assert_complete(cluster)
 

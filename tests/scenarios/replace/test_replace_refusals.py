@@ -138,7 +138,7 @@ PLANNING_REFUSALS = [
     (GONE, distortion(keep_only_failed_member), 0xA3, Refusal.QUORUM_AT_RISK, "is the last voting member"),
     (GONE, fail_second_member, 0xA3, Refusal.NO_QUORUM, "has no quorum. Regain quorum first"),
     (GONE, distortion(hide_second_member), 0xA3, Refusal.QUORUM_AT_RISK, "too few members are responding"),
-    (GONE, distortion(age_member_list), 0xA3, Refusal.STALE_DATA, "the members is 9 s old"),
+    (GONE, distortion(age_member_list), 0xA3, Refusal.STALE_DATA, "the members is 9 seconds old"),
     (GONE, distortion(lambda view: replace(view, read_only=True)), 0xA3, Refusal.READ_ONLY, "read-only"),
     (GONE, distortion(answer_for_other_cluster), 0xA3, Refusal.MEMBER_ALIVE, "belongs to cluster dd, not c1"),
     (GONE, lose_api, 0xA3, Refusal.NO_API, "replacing it requires the API"),
@@ -274,7 +274,7 @@ ATTEMPT = ConnectionAttempt(NODE_1, Port.CLIENT, "192.168.50.12:2379", connected
 CHANGES_AFTER_PLANNING = {
     "but its etcd is healthy and answers": recover_member,
     "no quorum": fail_second_member,
-    "The member list is 9 s old": distortion(age_member_list),
+    "The member list is 9 seconds old": distortion(age_member_list),
     "its ID is dd, not c1": distortion(lambda view: with_members(view, cluster_id=0xDD)),
     "since the plan was made: masternode4 is new": list_instead(make_member(3), make_member(4)),
     "is now called masternode9": list_instead(make_member(3, name="masternode9")),

@@ -58,7 +58,7 @@ def test_abandoned_run_frees_its_locks_and_leaves_a_reminder_to_turn_the_guard_o
     assert "guard on" in list_keys(etcdtui.plan(REQUEST))
     (reminder,) = operations.list_guard_reminders()
     description = reminder.describe(reminder.since + 600)
-    assert "has been off for 10 min" in description and "“Replace masternode3 in prod”" in description
+    assert "has been off for 10 minutes" in description and "“Replace masternode3 in prod”" in description
     plan = etcdtui.plan(GuardRequest(reminder))
     assert plan.kind == KIND and "oc patch etcd/cluster" in " ".join(plan.steps[0].argv)
     etcdtui.complete(plan)

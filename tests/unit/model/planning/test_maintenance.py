@@ -141,7 +141,7 @@ class TestTakeDownCheck:
             "No alarm is active",
             "No rollout is running",
             "nodes and etcd pods are ready",
-            "The last verified backup off the cluster is 2 h old (local)",
+            "The last verified backup off the cluster is 2 hours old (local)",
             "No backup is running",
         ):
             assert expected in text
@@ -208,7 +208,7 @@ class TestTakeDownCheck:
             ({"locations": ()}, "No verified backup is stored off the cluster. Take one first"),
             (
                 {"locations": (make_location_view(make_verified_copy(30)),)},
-                "30 h old (local), but the limit is 24 h",
+                "30 hours old (local), but the limit is 24 hours",
             ),
             (
                 {"locations": (make_location_view(replace(make_verified_copy(), manifest=None)),)},
@@ -236,7 +236,7 @@ class TestTakeDownCheck:
             ({"hosts": make_hosts(make_host_view(2, facts=Reading()))}, "host of masternode2 is unreachable"),
             (
                 {"members": Reading(MemberList(0xC1, tuple(make_member(n) for n in (1, 2, 3))), NOW - 60)},
-                "The member list is 1 min old",
+                "The member list is 1 minute old",
             ),
         ],
     )
@@ -342,7 +342,7 @@ class TestTakeDownCheck:
             ),
             NODE2_ID,
         )
-        assert "30 h old (local), but the limit is 24 h" in get_blocker_text(both)
+        assert "30 hours old (local), but the limit is 24 hours" in get_blocker_text(both)
 
     def test_forced_backup_does_not_satisfy_the_backup_requirement(self):
         clean = make_verified_copy()
@@ -766,10 +766,10 @@ class TestMaintenanceProcedure:
         finished, user = run_procedure(procedure, Journal(tmp_path), context=context)
         assert finished.ending is Ending.DONE, finished.message
         # It went down 14 s before NOW and is healthy again 46 s after NOW.
-        assert "masternode2 is back after 1 min." in finished.message
+        assert "masternode2 is back after 1 minute." in finished.message
         assert "One member can go down now: masternode3; masternode1 last (leader)." in finished.message
         back_event = next(e for e in user.events if getattr(e, "step", "") == "back" and "pod 4/4" in str(e))
-        assert "node Ready" in str(back_event) and "It was down for 1 min." in str(back_event)
+        assert "node Ready" in str(back_event) and "It was down for 1 minute." in str(back_event)
         assert not context.runners["masternode2"].commands
 
     def test_member_counts_as_back_only_after_it_stays_healthy(self, tmp_path):
@@ -789,7 +789,7 @@ class TestMaintenanceProcedure:
         )
         finished, _ = run_procedure(make_plan(), Journal(tmp_path), context=context)
         assert finished.ending is Ending.DONE
-        assert "back after 54 s" in finished.message
+        assert "back after 54 seconds" in finished.message
 
     @pytest.mark.parametrize(
         ("changes", "expected"),
@@ -966,7 +966,7 @@ class TestMaintenanceProcedure:
         )
         finished, user = run_procedure(again, journal, context=context)
         assert finished.ending is Ending.DONE, finished.message
-        assert "masternode2 is back after 2 min." in finished.message
+        assert "masternode2 is back after 2 minutes." in finished.message
         assert ("down", StepState.VERIFYING) not in user.states
 
     def test_procedure_resumed_after_the_member_is_back_finishes(self, tmp_path):

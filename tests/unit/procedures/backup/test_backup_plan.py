@@ -118,7 +118,7 @@ class TestHostSelection:
             (
                 {"metrics": Reading(DiskMetrics(started=int(NOW) - 20), NOW)},
                 {},
-                "its etcd started only 20 s ago",
+                "its etcd started only 20 seconds ago",
             ),
             (
                 {"serializable": LatencySeries((None,) * 9 + (0.001,) * 5)},
@@ -304,9 +304,9 @@ class TestRefusals:
         procedure = make_backup_plan(
             make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=-7200.0 if n == 1 else 0.0))
         )
-        assert any("the clock of masternode1 is 2 h behind" in reason for reason in procedure.reasons)
+        assert any("the clock of masternode1 is 2 hours behind" in reason for reason in procedure.reasons)
         text = get_refusal(make_view_with_hosts(lambda n: make_host_with_facts(n, clock_offset=-7200.0)))
-        assert text.count("this machine's clock is 2 h ahead") == 1, "the hosts agree"
+        assert text.count("this machine's clock is 2 hours ahead") == 1, "the hosts agree"
 
     def test_member_that_is_down_is_reported_but_does_not_block_the_backup(self):
         procedure = make_backup_plan(
