@@ -62,7 +62,7 @@ def prepare_restore(off, is_run):
         inject(cluster, "off", *off, settle_seconds=0)
         etcdtui.wait(60 if off else 0)
         plan = (etcdtui.plan_quorum_restore if is_quorum_restore else etcdtui.plan_restore)(host=NODE_1)
-        if is_run:  # the restore pod stays, as in a run of an earlier version
+        if is_run:  # without these steps, the restore pod stays
             plan = replace(plan, steps=tuple(step for step in plan.steps if "usual" not in step.key))
             etcdtui.run(plan, User().leave_at("api", StepState.DONE))
         return plan
