@@ -171,7 +171,7 @@ async def test_command_line_runs_completes_and_suggests_commands() -> None:
 
 
 def test_command_is_found_by_name_alias_or_prefix() -> None:
-    aliases = {"q": "quit", "snapshot": "backup", "requests": "csr", "describe": "diagnose"}
+    aliases = {"q": "quit", "snapshot": "backup", "csrs": "csr", "describe": "diagnose"}
     for typed, expected in (aliases | {":mem": "members", "backup": "backup", "logs": "logs"}).items():
         assert find_command_by_name(typed).name == expected
     assert find_command_by_name("") is None and find_command_by_name("@") is None
@@ -333,7 +333,7 @@ async def test_hidden_findings_pane_leaves_the_worst_finding_visible_and_is_stil
 PLANNING_COMMANDS = {
     "upload": "UploadRequest",
     "prune": "PruneRequest",
-    "requests": "CsrRequest",
+    "csr": "CsrRequest",
     "defrag": "DefragmentRequest",
     "leftovers": "LeftoversRequest",
     "fix": "RepairRequest",
@@ -367,7 +367,7 @@ async def test_read_only_mode_refuses_write_commands() -> None:
         "exchange": "move a healthy member",
         "retire": "remove a node without a successor",
         "lead masternode2": "make this member the leader",
-        "requests": "review and approve the nodes' certificate requests",
+        "csr": "review and approve the nodes' certificate requests",
         "resume": "resume, take over or abandon a run",
     }
     async with drive_app(fakes.make_member_down_view(), read_only=True) as driver:
