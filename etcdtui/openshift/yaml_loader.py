@@ -24,8 +24,6 @@ class TextLoader(yaml.CSafeLoader):
     Unknown tags are ignored, as in kubectl.
     """
 
-    yaml_constructors = {}  # noqa: RUF012 - PyYAML's registry, which is filled below
-
     def convert(self, text: str) -> Any:
         """Return the value of text that YAML takes for a number or a boolean."""
         return text
@@ -34,15 +32,19 @@ class TextLoader(yaml.CSafeLoader):
         self.flatten_mapping(node)
         return {self.construct_scalar(key): self.construct_object(value) for key, value in node.value}
 
+    def _construct_binary(self, node: yaml.ScalarNode) -> str:
+        return self.construct_yaml_binary(node).decode()
 
-TextLoader.add_constructor("tag:yaml.org,2002:null", TextLoader.construct_yaml_null)
-TextLoader.add_constructor(
-    "tag:yaml.org,2002:binary", lambda loader, node: loader.construct_yaml_binary(node).decode()
-)
-for _name in ("bool", "int", "float"):
-    TextLoader.add_constructor(
-        f"tag:yaml.org,2002:{_name}", lambda loader, node: loader.convert(loader.construct_scalar(node))
-    )
+    def _construct_typed(self, node: yaml.ScalarNode) -> Any:
+        return self.convert(self.construct_scalar(node))
+
+    yaml_constructors = {  # noqa: RUF012 - PyYAML's registry
+        "tag:yaml.org,2002:null": yaml.CSafeLoader.construct_yaml_null,
+        "tag:yaml.org,2002:binary": _construct_binary,
+        "tag:yaml.org,2002:bool": _construct_typed,
+        "tag:yaml.org,2002:int": _construct_typed,
+        "tag:yaml.org,2002:float": _construct_typed,
+    }
 
 
 @dataclass(slots=True)
@@ -62,17 +64,18 @@ def load_documents(text: str, loader: type[TextLoader] = TextLoader) -> Iterator
     event: Any
     for count, event in enumerate(yaml.parse(text, loader)):
         height = 0
+        start, end = event.start_mark, event.end_mark
         if isinstance(event, yaml.ScalarEvent):
             anchors[event.anchor] = len(event.value), 0
         elif isinstance(event, yaml.CollectionStartEvent):
-            stack.append(_OpenValue(event.anchor, event.start_mark.index + aliased_chars))
+            stack.append(_OpenValue(event.anchor, start.index + aliased_chars))
         elif isinstance(event, yaml.CollectionEndEvent):
             value = stack.pop()
             height = value.height + 1
-            anchors[value.anchor] = event.end_mark.index + aliased_chars - value.start, height
+            anchors[value.anchor] = end.index + aliased_chars - value.start, height
         elif isinstance(event, yaml.AliasEvent):
             if event.anchor not in anchors:
-                raise yaml.MarkedYAMLError(problem="found an undefined alias", problem_mark=event.start_mark)
+                raise yaml.MarkedYAMLError(problem="found an undefined alias", problem_mark=start)
             length, height = anchors[event.anchor]
             aliased_chars += length
         elif isinstance(event, yaml.DocumentEndEvent):
