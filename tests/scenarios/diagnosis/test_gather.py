@@ -211,7 +211,7 @@ def test_secrets_that_are_planted_in_every_source_are_not_in_the_archive(simulat
     files = read_archive(archive.path)
     assert SECRET in repr(view) and SECRET not in "".join(archive.missing)
     assert [path for path, text in files.items() if SECRET in text] == []
-    redacted = {path for path, text in files.items() if "…" in text}
+    redacted = {path for path, text in files.items() if "…" in text or r"\u2026" in text}  # escaped in YAML
     assert redacted >= {
         *("README", "etcdtui/report.md", JOURNAL, OPERATOR_LOG, LOG.format(NODE_3, "previous")),
         f"etcdtui/hosts/{NODE_3}.yaml",
