@@ -203,8 +203,8 @@ class _Advisor:
     def continue_run(self) -> NextStep:
         end = self._end
         if key := end.key_instead_of_resuming:
-            step = make_step_instead_of_resuming(self._hints, self._read_only, end.noun, key)
-            return replace(step, message=Advice(end.resume_refusal, step.message))
+            way_out = make_step_instead_of_resuming(self._hints, self._read_only, end.noun, key)
+            return replace(way_out, message=Advice(end.resume_refusal, way_out.message))
         if end.resume_refusal:
             return replace(self._abandon(), message=end.resume_refusal)
         if end.lacks_backup and (self._access_step or end.failed_step == _BACKUP_VERIFIED_STEP):

@@ -78,6 +78,7 @@ def make_step_instead_of_resuming(hints: HintStyle, read_only: bool, noun: str, 
     """Return the step for an open run that this version cannot resume."""
     undo = hints.format_write_key(WriteKey.UNDO_RESTORE, read_only)
     dialog = hints.format_write_key(WriteKey.ABANDON, read_only)
+    message: str
     if key is WriteKey.UNDO_RESTORE:
         message = Advice(
             cite_hint("Undo the restore", undo),
