@@ -334,13 +334,15 @@ def test_removal_of_every_marked_member_is_refused_without_quorum() -> None:
 
 @pytest.mark.tier("quick")
 def test_removal_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() -> None:
+    message = "3 of 5 members are available, masternode4 is unhealthy, masternode5 is unhealthy"
+    report = OperatorMemberReport(3, 5, message, NOW - 20)
     five = [make_member(number) for number in range(1, 6)]
     down = make_reported_down_view()
     assert down.api.value is not None
     view = replace(
         down,
         now=NOW,
-        api=Reading(change_facts(down.api.value, member_report=None), NOW - 3),
+        api=Reading(change_facts(down.api.value, member_report=report), NOW - 3),
         members=Reading(MemberList(0xC1, tuple(five), 0xA1), NOW - 1),
         endpoints=(*map(make_endpoint, (1, 2, 3)), *map(make_down_endpoint, (4, 5))),
     )

@@ -100,18 +100,22 @@ def test_dead_learner_can_be_removed_although_the_operator_does_not_name_it(simu
 
 
 @CI
-def test_api_outage_after_the_removal_is_waited_out(simulate):
-    cluster, etcdtui = simulate(planned(GONE, "secrets"))
+def test_api_outage_during_the_rollout_after_the_removal_is_waited_out(simulate):
+    cluster, etcdtui = simulate(planned(CRASHING))
 
     def interrupt_api():
         cluster.api.is_unreachable = True
         etcdtui.runtime.sleep(200)
         cluster.api.is_unreachable = False
 
+    etcdtui.run(etcdtui.prepared, make_user().kill_at("remove", StepState.VERIFYING))
+    cluster.advance_until(lambda: cluster.operators.rollout.target)
+    etcdtui.wait(30)
     user = make_user().at(
-        "machine old", StepState.WAITING, lambda: etcdtui.runtime.start_thread("outage", interrupt_api)
+        "remove", StepState.DONE, lambda: etcdtui.runtime.start_thread("outage", interrupt_api)
     )
     assert etcdtui.resume(etcdtui.prepared, user).ending is Ending.DONE
+    assert ("secrets", StepState.DONE) in user.states
 
 
 @CI
