@@ -89,6 +89,8 @@ def format_duration(seconds: float | None) -> str:
 def _spell_duration(seconds: int) -> str:
     import humanize
 
+    if seconds > (MAX_DAYS_WITH_HOURS + 1) * _DAY:  # humanize overflows at 2,000 years, as in a forecast
+        return format_count(seconds // _DAY, "day")
     unused_units = ("months", "years") if seconds >= 2 * _DAY else ("days", "months", "years")
     return humanize.precisedelta(seconds, suppress=unused_units)
 

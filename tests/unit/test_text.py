@@ -111,6 +111,7 @@ def test_finer_precision_keeps_the_seconds_of_an_hour_and_the_fractions_of_a_min
         (26 * 3600, "26 hours"),
         (76 * 3600 + 1800, "3 days and 4 hours"),
         (1095 * 86400 - 1, "1094 days"),
+        (2**21 * 86400, "2097152 days"),  # until a database that grows by one page a day has 8 GiB
     ],
 )
 def test_durations_in_sentences_are_spelled_out_and_never_rounded_up(seconds, expected):
