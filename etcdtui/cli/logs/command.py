@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -85,7 +86,8 @@ def _parse_since(argument: str) -> LogRequest:
     text = argument.strip()
     if text == "all":
         return LogRequest()
-    seconds = parse_go_duration(text) or 0.0
+    # Go's syntax has neither the spaces nor the units of our own tables, as in 1 h 12 m and 5 min.
+    seconds = parse_go_duration(re.sub(r"(?<=m)in|(?<=s)ec|(?<!\d) | (?!\d)", "", text)) or 0.0
     if 0 < seconds <= MAX_SPAN_SECONDS:
         return LogRequest(span_seconds=seconds)
     try:

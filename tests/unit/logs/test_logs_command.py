@@ -97,7 +97,18 @@ def test_summary_is_the_same_however_the_file_was_saved(content, tmp_path, capsy
     assert (row["first"], row["worst"]["took_seconds"]) == ("2020-09-13T12:26:40.000000Z", 1.5)
 
 
-@pytest.mark.parametrize(("since", "count"), [("5m", 1), ("1h30m", 2), ("2020-09-13T12:30Z", 1), ("all", 2)])
+@pytest.mark.parametrize(
+    ("since", "count"),
+    [
+        ("5m", 1),
+        ("5min", 1),
+        ("30 sec", 1),
+        ("1h30m", 2),
+        ("1 h 30 m", 2),
+        ("2020-09-13T12:30Z", 1),
+        ("all", 2),
+    ],
+)
 def test_since_counts_back_from_the_last_saved_line(since, count, tmp_path, capsys):
     (tmp_path / "node.log").write_text(TEXT)
     assert len(read_lines(capsys, "--since", since, "--from", tmp_path)) == count
