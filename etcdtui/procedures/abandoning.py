@@ -24,7 +24,14 @@ class AbandonedWork:
 
 
 def choose_key_instead_of_resuming(run: RunRecord) -> WriteKey | None:
-    """Return how to end an open run that this version cannot resume, or None if it can."""
+    """Return how to end an open run that this version cannot resume, or None if it can.
+
+    It is also None if the record cannot be read. Its changes are then unknown, and the refusal has a hint.
+    """
+    try:
+        rebuild_procedure(run)
+    except NotAllowed:
+        return None
     try:
         rebuild_for_resume(run)
     except NotAllowed:
@@ -50,13 +57,15 @@ def describe_abandoned_work(run: RunRecord) -> AbandonedWork:
             f"Keep {sanitize(join_with_and(nodes), 1000)} off, unless a next step says otherwise, "
             "because old members can form a second cluster."
         )
+    # The recorded steps count: a run that cannot be resumed may have work left that ``build`` does not know.
     last_started = max(
-        (index for index, step in enumerate(procedure.steps) if history.get_step(step.key).state), default=0
+        (index for index, step in enumerate(run.steps) if history.get_step(step.key).state), default=0
     )
+    routine_keys = {step.key for step in procedure.steps if not _is_task(step)}
     steps = [
         step
-        for step in procedure.steps[last_started:]
-        if _is_task(step) and not history.get_step(step.key).is_settled
+        for step in run.steps[last_started:]
+        if step.key not in routine_keys and not history.get_step(step.key).is_settled
     ]
     # Until its data is replaced, a restore leaves nothing to finish: the old cluster has to start again.
     script = procedure.irreversible_step

@@ -11,6 +11,7 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures import registry
+from etcdtui.procedures.abandoning import choose_key_instead_of_resuming, describe_abandoned_work
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, read_record
 from etcdtui.procedures.journal.writer import Journal
@@ -113,6 +114,18 @@ def test_released_run_opens_and_resumes_only_from_0_9_0_on_and_with_todays_steps
             assert not can_resume(run), run.title
 
 
+def test_abandoned_replacement_without_an_operator_lists_its_own_remaining_steps(tmp_path):
+    (run,) = (run for run in read_runs("0.9.0", tmp_path) if "promote" in [step.key for step in run.steps])
+    keys = [step.key for step in run.steps]
+    entries = tuple(
+        JournalEntry(run.id, 1.0, kind, key, {"state": "done"})
+        for key in keys[: keys.index("add")]
+        for kind in ("command", "state")
+    )
+    tasks = describe_abandoned_work(replace(run, entries=entries)).remaining_steps
+    assert "Add masternode3 as a member" in tasks and "Promote" in tasks and "redeployment" not in tasks
+
+
 @pytest.mark.parametrize("release", ["0.1.0a", "0.9.0"])
 def test_json_has_the_parameters_as_they_are_stored(release, tmp_path):
     for header in read_released_headers(release):
@@ -138,6 +151,11 @@ def test_damaged_journal_may_be_refused_on_resume_but_never_causes_a_crash(heade
 )
 def test_journal_of_a_newer_or_unknown_version_or_without_parameters_is_refused(restore, change):
     assert not can_resume(replace(restore, **change))
+
+
+@pytest.mark.parametrize("change", [{"schema": SCHEMA_VERSION + 1}, {"parameters": {}}])
+def test_restore_with_unknown_changes_is_not_taken_for_one_with_nothing_to_undo(restore, change):
+    assert choose_key_instead_of_resuming(replace(restore, **change)) is None
 
 
 def test_resume_is_refused_if_the_arguments_of_a_script_differ_from_the_journal(restore):
