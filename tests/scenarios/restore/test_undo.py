@@ -126,7 +126,9 @@ def test_undo_does_not_wait_for_a_quorum_that_the_old_cluster_lacked(simulate):
     cluster, etcdtui = simulate(BEFORE_SCRIPT)
     host = cluster.hosts[NODE_2]
     user = User().at(f"data {NODE_2}", StepState.DONE, lambda: setattr(host, "kubelet", "inactive"))
-    finished = etcdtui.complete(plan_undo(etcdtui, etcdtui.prepared.plan), user)
+    plan = plan_undo(etcdtui, etcdtui.prepared.plan)
+    finished = etcdtui.complete(plan, user)
+    assert "how to get quorum back" in etcdtui.operations.advise_after_run(plan.id).message
     assert (
         host.kubelet == "active"
         and "still without quorum" in finished.message

@@ -14,7 +14,7 @@ from typing import Any
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key_hint
+from etcdtui.guidance.current_hints import format_cli_command, format_key_hint
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -29,6 +29,7 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Condition, Goal, LocalWork, Step, StepContext
+from etcdtui.procedures.engine.remaining_tasks import build_task_facts
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.pod_watch import PodWatch, WatchedPods, watch_pods
@@ -311,10 +312,13 @@ def make_wait_for_old_cluster_step(
             else:
                 return CheckResult(False, f"etcd on {node.host} is not running yet.")
         names = join_with_and(running_hosts) or "no host"
-        return report_success(
-            context,
+        task = Advice("To see how to get quorum back, run:", format_cli_command("status"))
+        return CheckResult(
+            True,
             f"etcd is running on {names} with its old data. {restore.cluster} is as it was before the "
             f"restore, still without quorum.{failure_note}",
+            # Advice on the operator can wait, because it does nothing without quorum.
+            build_open_item_facts(context.view()) | build_task_facts(task),
         )
 
     if had_quorum:
