@@ -49,7 +49,7 @@ class HostLeftovers:
     host: str
     layout: Layout
     names: tuple[str, ...]
-    hostname: str = ""  # of the machine on which they were found; older records have none
+    hostname: str = ""  # of the machine on which they were found, or empty if unknown
 
     @property
     def data_directory(self) -> str:

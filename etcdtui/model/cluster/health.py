@@ -49,7 +49,7 @@ class HealthLevel(IntEnum):
 
     @property
     def json_value(self) -> str:
-        """The ``verdict`` in JSON, which keeps the wording with which it was released."""
+        """The ``verdict`` in JSON, as the manual gives it."""
         return "CANNOT TELL" if self is HealthLevel.UNKNOWN else self.label
 
 

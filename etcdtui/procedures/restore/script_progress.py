@@ -1,7 +1,7 @@
 """Reports the status of a running OpenShift script, and warns if a container is unusually slow to stop.
 
-cluster-restore.sh, quorum-restore.sh and disable-etcd.sh wait indefinitely. The warning names the running
-container, its crictl line, and what the user can do.
+cluster-restore.sh and quorum-restore.sh wait indefinitely. The warning names the running container, its
+crictl line, and what the user can do.
 """
 
 from __future__ import annotations
