@@ -13,7 +13,7 @@ from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.states import GateKind
-from etcdtui.procedures.typed_command import format_typed_command
+from etcdtui.procedures.typed_command import format_typed_command, is_abridged
 from etcdtui.text import format_count, format_short_duration, sanitize
 
 MAX_LINE_LENGTH = 4000  # characters
@@ -89,6 +89,9 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
             yield TextLine(f"asks: {step.gate.prompt}", LineKind.GATE, indent=5)
         if step.gate.phrase:
             yield TextLine(f"you type: {step.gate.phrase}", LineKind.GATE, indent=5)
+    if any(step.argv and is_abridged(step.argv) for step in procedure.steps):
+        yield TextLine()
+        yield TextLine("The commands are shortened. A dry run with --json has the exact ones.")
 
 
 def format_refusal_lines(refusal: NotAllowed) -> Iterator[TextLine]:

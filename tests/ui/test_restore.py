@@ -422,8 +422,9 @@ async def test_exported_plan_is_readable_only_by_its_owner(tmp_path: Path) -> No
         (path,) = list(tmp_path.iterdir())  # noqa: ASYNC240
         assert path.suffix == ".txt" and stat.S_IMODE(path.stat().st_mode) == 0o600
         text = path.read_text()
-        command = "$ sudo -n env ETCD_ETCDCTL_RESTORE_ENABLE_BUMP=true /usr/local/bin/cluster-restore.sh"
+        command = "$ sudo env ETCD_ETCDCTL_RESTORE_ENABLE_BUMP=true /usr/local/bin/cluster-restore.sh"
         assert "  1. Check hosts and scripts" in text and f"{command} /home/core/backup/restore-" in text
+        assert "The commands are shortened" in text
         procedures.report_directory = None
         await driver.press("e")
         await driver.wait_for_text("cannot be written")

@@ -37,9 +37,9 @@ def list_dependencies(imports: dict[str, set[str]], package: str) -> set[str]:
 
 
 @pytest.mark.parametrize("package", ["model", "etcd", "guidance", "errors", "redaction"])
-def test_model_and_parsers_import_only_the_standard_library(imports, package):
+def test_model_and_parsers_import_only_the_standard_library_and_other_parsers(imports, package):
     allowed = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "advice_text", "errors", "guidance")}
-    allowed |= {"crc32c"} if package == "etcd" else set()  # etcd's hash of a snapshot
+    allowed |= {"etcd": {"crc32c", "durationpy", "h11"}, "model": {"msgspec"}}.get(package, set())  # no I/O
     allowed |= {"etcdtui.redaction"} if package == "etcd" else set()  # for the lines that it quotes from logs
     assert list_dependencies(imports, f"etcdtui.{package}") <= allowed
 

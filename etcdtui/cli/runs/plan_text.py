@@ -14,16 +14,12 @@ if TYPE_CHECKING:
 def print_plan(procedure: Procedure, *, steps: bool | None = None) -> None:
     """``steps`` is the option --steps. A command that lacks it shows the steps if they run any commands."""
     from etcdtui.procedures.plan_lines import TextLine, format_plan_lines, format_step_lines
-    from etcdtui.procedures.typed_command import is_abridged
 
-    commands = [step.argv for step in procedure.steps if step.argv]
     print_lines(format_plan_lines(procedure))
     if steps is False:
         print("\nAdd --steps to see every step and its command.")
-    elif steps or commands:
+    elif steps or any(step.argv for step in procedure.steps):
         print_lines(format_step_lines(procedure))
-        if any(map(is_abridged, commands)):
-            print("\nThe commands are shortened. Add --json to see the exact ones.")
     elif procedure.reasons:
         print_lines((TextLine(), *(TextLine(reason, indent=2) for reason in procedure.reasons)))
 

@@ -226,7 +226,7 @@ def check_database_growth(view: ClusterView, health: ClusterHealth) -> Iterator[
     daily_growth = estimate_growth(view, largest_size, quota)
     rate = _measure_recent_growth(view, row, largest_size)
     if rate * RAPID_GROWTH_HORIZON_SECONDS > quota - largest_size:
-        time_left = text.format_duration((quota - largest_size) / rate)
+        time_left = text.format_short_duration((quota - largest_size) / rate)
         pace = f"{text.format_size(rate * 3600)} an hour and will hit its quota in {time_left}"
         basis = "its size over the last few hours"
     elif (

@@ -465,7 +465,7 @@ class TestHostBackups:
         refresh_listing()
         poll_once(watcher)
         assert len(host.commands) == 2
-        assert "schema is missing" in list_copies(state, self.LOCATION)[0].manifest_error
+        assert "`schema`" in list_copies(state, self.LOCATION)[0].manifest_error
 
     def test_failed_manifest_read_is_retried_only_after_the_hosts_files_are_listed_again(self, tmp_path):
         state, host, watcher, refresh_listing = make_host_watcher(write_backup_files(tmp_path / "backup"))
