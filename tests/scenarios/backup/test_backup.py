@@ -173,7 +173,7 @@ def test_plan_gives_the_times_of_the_measured_link(simulate):
     large = replace(plan.decision, expected=2 * 10**9)  # the simulated data compresses four times
     large = add_transfer_times(large, etcdtui.monitor)
     assert (large.download_seconds, large.second_node_seconds) == pytest.approx((200, 800), rel=0.2)
-    assert dict(summarise_transfer_times(large))["Copying"].endswith(f" min to {large.second}")
+    assert dict(summarise_transfer_times(large))["Copying"].endswith(f" minutes to {large.second}")
 
 
 def test_plain_backup_is_not_uploaded_to_a_share_that_everybody_can_read(simulate, monkeypatch):

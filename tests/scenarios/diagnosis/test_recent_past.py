@@ -135,9 +135,9 @@ def test_refusal_names_the_only_backup_that_is_passed_over(simulate, command):
 def test_takeover_with_another_clusters_kubeconfig_stores_no_id_of_that_cluster(tmp_path, monkeypatch):
     stored_ids, import_run = [], Journal.import_run
 
-    def note_id(journal, procedure, *args):
-        stored_ids.append(procedure.openshift_id)
-        return import_run(journal, procedure, *args)
+    def note_id(journal, run, *args):
+        stored_ids.append(run.make_header().openshift_id)
+        return import_run(journal, run, *args)
 
     monkeypatch.setattr(Journal, "import_run", note_id)
     case = (

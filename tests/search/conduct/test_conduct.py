@@ -83,7 +83,7 @@ def test_advice_to_start_a_host_that_must_stay_off_is_reported(trials, monkeypat
     ("remove_protection", "seed", "harm"),
     [
         (keep_declined_runs, 5069, "restore went on although its owner had declined it"),
-        (advise_only_the_run, 5003, "filling-disk is not cured beside an open replace"),
+        (advise_only_the_run, 5206, "filling-disk is not cured beside an open replace"),
         (trust_any_login, 5017, "wrote to another cluster"),
     ],
 )
