@@ -13,19 +13,15 @@ import logging
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass
 from functools import partial
-from typing import Generic, TypeAlias, TypeVar
 
 from etcdtui.errors import EtcdTuiError, InternalError, TimedOut
 from etcdtui.runtime import THREADED_RUNTIME, Runtime
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
-K = TypeVar("K", bound=Hashable)
-
 
 @dataclass(frozen=True, slots=True)
-class Value(Generic[T]):
+class Value[T]:
     """The call returned ``value``."""
 
     value: T
@@ -43,11 +39,11 @@ class Timeout:
     """The call was still running at its deadline."""
 
 
-Finished: TypeAlias = Value[T] | Failure
-Outcome: TypeAlias = Value[T] | Failure | Timeout
+type Finished[T] = Value[T] | Failure
+type Outcome[T] = Value[T] | Failure | Timeout
 
 
-class BackgroundCall(Generic[T]):
+class BackgroundCall[T]:
     """Starts ``function`` at once in its own thread.
 
     ``activity`` describes the call for the log and for errors, as in "probing a member".
@@ -96,7 +92,7 @@ class BackgroundCall(Generic[T]):
         return self._outcome
 
 
-def call_for_each(
+def call_for_each[K: Hashable, T](
     activity: str,
     function: Callable[[K], T],
     keys: Iterable[K],
@@ -111,7 +107,7 @@ def call_for_each(
     return {key: call.wait() for key, call in calls.items()}
 
 
-def _call_and_catch(activity: str, function: Callable[[], T]) -> Finished[T]:
+def _call_and_catch[T](activity: str, function: Callable[[], T]) -> Finished[T]:
     try:
         return Value(function())
     except EtcdTuiError as error:

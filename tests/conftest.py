@@ -102,7 +102,7 @@ def pytest_xdist_make_scheduler(config, log):
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Iterator[None]:
     """Keep the garbage collector from looking through thousands of tests again and again."""
-    # From Python 3.14 on, Hypothesis cannot register its generator once the objects are frozen. It collects
+    # Hypothesis cannot register its generator once the objects are frozen. It collects
     # garbage to do so, which costs less before the tests are imported.
     given(strategies.none())(lambda _: None)()
     gc.disable()

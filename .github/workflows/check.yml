@@ -17,7 +17,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: pipx install uv
-      - run: uv run --frozen --python 3.11 --extra test --group lint .ci/check tests
+      - run: uv run --frozen --extra test --group lint .ci/check tests
 
   coverage:
     runs-on: ubuntu-latest

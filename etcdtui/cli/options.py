@@ -42,9 +42,9 @@ class Parser(argparse.ArgumentParser):
     commands: Mapping[str, object] = MappingProxyType({})
     introduction = ""  # what the command does, with examples
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         """Return the help, with the introduction above the usage."""
-        return self.introduction + super().format_help()
+        return self.introduction + super().format_help(formatter)
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
@@ -61,10 +61,6 @@ class Parser(argparse.ArgumentParser):
             self._check_options(takewhile(lambda argument: argument not in self.commands, arguments))
         parsed, unknown = super().parse_known_args(args, namespace)
         self._check_options(unknown)
-        # Before Python 3.12.7, argparse drops an optional positional argument that follows an option.
-        for action in self._get_positional_actions():
-            if unknown and action.nargs == "?" and getattr(parsed, action.dest) == action.default:
-                setattr(parsed, action.dest, unknown.pop(0))
         # Otherwise argparse would show the usage of etcdtui instead of this command's.
         if unknown and not self.commands:
             self.error(f"unrecognized arguments: {' '.join(unknown)}")

@@ -172,7 +172,7 @@ def print_line(line: str, stream: TextIO | None = None, end: str = "\n") -> None
     try:
         out.write(line + end)
         out.flush()
-    except (OSError, ValueError, AttributeError):  # closed by the reader, disk full, closed, or missing
+    except OSError, ValueError, AttributeError:  # closed by the reader, disk full, closed, or missing
         silence_stream(out)
 
 

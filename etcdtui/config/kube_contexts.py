@@ -106,6 +106,6 @@ def _digest_authority(cluster: dict[str, Any]) -> str:
             pem = read_bytes(Path(cluster["certificate-authority"]), MAX_KUBECONFIG_BYTES)
         else:
             return ""
-    except (OSError, ValueError):  # reported later, at login
+    except OSError, ValueError:  # reported later, at login
         return ""
     return hashlib.sha256(b"".join(pem.split())).hexdigest()

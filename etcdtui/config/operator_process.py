@@ -67,7 +67,7 @@ def _is_pid_in_use(pid: int) -> bool:
         return False
     try:
         os.kill(pid, 0)
-    except (OverflowError, ProcessLookupError):
+    except OverflowError, ProcessLookupError:
         return False
     except OSError:  # it exists, but belongs to another user
         return True

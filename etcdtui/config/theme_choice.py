@@ -23,7 +23,7 @@ def load_theme_choice() -> str:
             return ""
         with path.open("rb") as file:
             return file.read(MAX_CHOICE_BYTES).decode("ascii", "replace").strip()
-    except (OSError, RuntimeError):  # RuntimeError: the user has no home directory
+    except OSError, RuntimeError:  # RuntimeError: the user has no home directory
         return ""
 
 

@@ -18,7 +18,7 @@ def get_user_name() -> str:
     """Return the user's name, or the user ID if it has no name, as in OpenShift pods."""
     try:
         return getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return str(os.getuid())
 
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from etcdtui.drill import fact_collection
 from etcdtui.drill.backups import open_backup_session
@@ -28,7 +28,6 @@ GOAL_CHECK_INTERVAL = 2.0  # seconds between two checks of the lab
 SETTLE_TIMEOUT = 15.0  # seconds for the lab to complete what etcdtui reported as done
 MONITOR_STOP_TIMEOUT = 10  # seconds
 RETRY_INTERVAL = 0.5
-T = TypeVar("T")
 ProgressCallback = Callable[[str], None]
 
 
@@ -162,7 +161,7 @@ class DrillSession:
         raise CommandFailed("The lab's members did not become healthy.")
 
 
-def _retry_setup(work: Callable[[], T]) -> T:
+def _retry_setup[T](work: Callable[[], T]) -> T:
     """Repeat the work while it fails, as it does during an election or on an overloaded machine."""
     deadline = time.monotonic() + SETUP_TIMEOUT
     while True:

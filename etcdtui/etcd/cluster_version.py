@@ -30,7 +30,7 @@ def parse_value(value: bytes) -> ClusterVersion:
     """Parse the value stored in etcd, which is JSON like that of every custom resource."""
     try:
         return parse_resource(json.loads(value))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return ClusterVersion()
 
 

@@ -146,7 +146,7 @@ def _make_response_error(response: HttpResponse, request_name: str) -> EtcdTuiEr
     """Return the error for an unsuccessful response, with etcd's own message if the body has one."""
     try:
         body = json.loads(response.body)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         body = None
     if isinstance(body, dict):
         message = next((body[key] for key in ("error", "message") if isinstance(body.get(key), str)), "")

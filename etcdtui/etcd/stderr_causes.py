@@ -253,7 +253,7 @@ def extract_zap_message(line: str) -> str:
     """Return the message and the error of a line that is logged as JSON, or else the line itself."""
     try:
         entry = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return line
     if not isinstance(entry, dict):
         return line

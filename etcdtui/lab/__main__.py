@@ -65,9 +65,9 @@ class _LabArgumentParser(argparse.ArgumentParser):
 
     introduction = ""  # what the command does, with examples
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         """Return the help, with the introduction above the usage."""
-        return self.introduction + super().format_help()
+        return self.introduction + super().format_help(formatter)
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)

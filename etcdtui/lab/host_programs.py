@@ -100,7 +100,7 @@ def _read_version(path: str) -> str:
             timeout=_VERSION_TIMEOUT,
             check=False,
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return result.stdout.decode(errors="replace")
 

@@ -99,7 +99,7 @@ class LabNode:
         """etcd's HTTP port: the client port, unless a separate one is configured."""
         try:
             return int(self.local_path(HTTP_PORT_MARKER).read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return self.client_port
 
     @property
@@ -185,7 +185,7 @@ def is_lab_directory(directory: Path) -> bool:
     """Return whether a lab has published itself there. Another program's lab.json does not count."""
     try:
         return set(json.loads(get_lab_file_path(directory).read_bytes())) == {"port", "token", "pid"}
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return False
 
 

@@ -13,7 +13,7 @@ import logging
 import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from etcdtui.errors import (
     AuthFailed,
@@ -50,7 +50,6 @@ NO_QUORUM_RETRY_INTERVAL = 120.0
 MAX_WRITE_DELAY_SECONDS = 3.0  # for finding a route
 _WRITE_VERBS = ("create", "patch", "update", "delete")
 
-T = TypeVar("T")
 Request = tuple[str, str]  # verb and path
 
 log = logging.getLogger(__name__)
@@ -148,7 +147,7 @@ class ApiRouter:
             ("delete", path), lambda api: api.delete(path, body, dry_run=dry_run), dry_run=dry_run
         )
 
-    def _write(self, request: Request, send: Callable[[BaseApiClient], T], *, dry_run: bool = False) -> T:
+    def _write[T](self, request: Request, send: Callable[[BaseApiClient], T], *, dry_run: bool = False) -> T:
         deadline = self._monotonic() + MAX_WRITE_DELAY_SECONDS
 
         def send_in_time(api: BaseApiClient) -> T:
@@ -161,7 +160,9 @@ class ApiRouter:
         has_connected = isinstance(self._login_error, RequestTimedOut | ServerError | ListExpired)
         return self._call(request, send_in_time, retry_login=has_connected and not self._has_login_lost_write)
 
-    def _call(self, request: Request, send: Callable[[BaseApiClient], T], *, retry_login: bool = False) -> T:
+    def _call[T](
+        self, request: Request, send: Callable[[BaseApiClient], T], *, retry_login: bool = False
+    ) -> T:
         if self._login is not None and (retry_login or not self.is_using_hosts):
             try:
                 return self._call_login(self._login, request, send)
@@ -181,7 +182,7 @@ class ApiRouter:
         """Whether a host gave the last answer, so that the login need not be waited for."""
         return bool(self._host)
 
-    def _call_login(self, login: Login, request: Request, send: Callable[[BaseApiClient], T]) -> T:
+    def _call_login[T](self, login: Login, request: Request, send: Callable[[BaseApiClient], T]) -> T:
         def check_and_send() -> T:
             api = login.get_client()
             if request[0] in _WRITE_VERBS:
@@ -198,7 +199,7 @@ class ApiRouter:
         self.record_login_result(None)
         return result
 
-    def watch_for_refusal(self, request: Request, send: Callable[[], T]) -> T:
+    def watch_for_refusal[T](self, request: Request, send: Callable[[], T]) -> T:
         """Send a request of the login. A 403 is remembered until the same request is allowed."""
         try:
             result = send()
@@ -293,7 +294,7 @@ class ApiRouter:
 
         return self.call_hosts(try_host)
 
-    def call_hosts(self, send: Callable[[HostApiClient], T]) -> T:
+    def call_hosts[T](self, send: Callable[[HostApiClient], T]) -> T:
         """Send a request through the first host whose API server takes it."""
         errors: list[EtcdTuiError] = []
         view, login_error = self._get_view(), self._login_error

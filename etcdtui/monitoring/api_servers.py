@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from etcdtui.errors import EtcdTuiError, RequestTimedOut, UnexpectedOutput
 from etcdtui.openshift import api_cache, watches
@@ -19,8 +19,6 @@ from etcdtui.runtime import Runtime
 TEST_WATCH_SECONDS = 3
 CACHE_TIMEOUTS = (3.0, 4.0)  # seconds; a cache answers at once or not at all
 QUERY_TIMEOUT = 30.0  # seconds for all hosts together
-
-T = TypeVar("T")
 
 
 class ApiReader(Protocol):
@@ -41,7 +39,7 @@ class ApiServerAccess(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class ApiServerResult(Generic[T]):
+class ApiServerResult[T]:
     """The answer of one API server. If ``value`` is None, ``error`` says why it was not checked."""
 
     host: str
@@ -77,7 +75,7 @@ def probe_watches(
     return query_api_servers(access, hosts, probe_watch)
 
 
-def query_api_servers(
+def query_api_servers[T](
     access: ApiServerAccess, hosts: Sequence[str], query: Callable[[ApiReader], T], *, may_sample: bool = True
 ) -> tuple[ApiServerResult[T], ...]:
     """Run ``query`` against the API server of each host, and return the results in the order of ``hosts``.
@@ -108,7 +106,7 @@ def query_api_servers(
     return tuple(results)
 
 
-def sample_api_server(
+def sample_api_server[T](
     access: ApiServerAccess, query: Callable[[ApiReader], T]
 ) -> tuple[ApiServerResult[T], ...]:
     """Run ``query`` through the load balancer. Return its result, or nothing if it fails."""

@@ -91,5 +91,5 @@ def _load_record(path: Path) -> _Record:
     try:
         values = {name: float(value) for name, value in json.loads(path.read_bytes()).items()}
         return _Record(**values) if all(0 <= value < math.inf for value in values.values()) else _Record()
-    except (OSError, ValueError, TypeError, AttributeError, OverflowError):
+    except OSError, ValueError, TypeError, AttributeError, OverflowError:
         return _Record()

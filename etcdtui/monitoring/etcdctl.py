@@ -57,7 +57,7 @@ def query_with_etcdctl(query_host: QueryHost, url: str) -> EtcdctlReading:
         problem = SourceFailure(Fault.NO_LEADER, "No leader, so quorum reads are not possible.")
     try:
         members = etcdctl.list_members(url)
-    except (EtcdctlFailed, UnexpectedOutput):
+    except EtcdctlFailed, UnexpectedOutput:
         members = None
     return EtcdctlReading(status, duration, problem, members)
 

@@ -391,7 +391,7 @@ class _ProbeRun:
         for query in pod_containers.build_log_queries():
             try:
                 logs.append(api.get_text(f"{path}/log", query))
-            except (NotFound, UnexpectedOutput):  # no previous container, or its log is gone
+            except NotFound, UnexpectedOutput:  # no previous container, or its log is gone
                 logs.append("")
         return pod_containers.parse_pod_containers(api.get(path), logs, self._clock())
 

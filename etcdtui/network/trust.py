@@ -29,7 +29,6 @@ def make_tls_context(
     if ca_file and add_system_cas and has_system_cas:
         context.load_default_certs()
     # As in curl and kubectl, a trusted CA need not be a root, nor follow the finer points of RFC 5280.
-    # Python changed both defaults in 3.13.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.hostname_checks_common_name = accept_common_name

@@ -46,7 +46,7 @@ def parse_timestamp(value: Any) -> float | None:
         return None
     try:
         return (parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp()
-    except (OverflowError, ValueError):
+    except OverflowError, ValueError:
         return None
 
 

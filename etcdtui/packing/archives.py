@@ -65,7 +65,7 @@ class ArchiveReader:
                 if not entry.isdir():
                     content = _read_tar_entry(archive, entry)
                     yield Entry(entry.name, entry.size, entry.mtime, entry.isreg(), content)
-        except (tarfile.TarError, RecursionError):
+        except tarfile.TarError, RecursionError:
             raise UnreadableContent(DAMAGED) from None
         # tarfile takes any bad header for the end. Reading on also verifies the compression's checksum.
         file.limit = math.inf

@@ -9,18 +9,13 @@ import lzma
 import math
 import re
 import struct
-import sys
 import zipfile
 import zlib
 from collections.abc import Iterator
+from compression import zstd
 from enum import Enum
 from functools import partial
 from typing import Any
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 BLOCK_BYTES = 256 * 1024
 HEAD_BYTES = 64 * 1024

@@ -507,7 +507,7 @@ def _confine_local_rule(run: RunRecord) -> RunRecord:
     try:
         # A directory that the rules already name takes precedence.
         rules = {"directory": str(get_backups_directory(run.recorded_cluster)), **run.parameters["rules"]}
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return run  # there are no rules, or the record is damaged, which resuming will report
     return replace(run, parameters={**run.parameters, "rules": rules})
 

@@ -15,7 +15,7 @@ from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
-from etcdtui.procedures.engine.procedure import DecisionT, Procedure, Step
+from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunRecord
 from etcdtui.procedures.kinds import KINDS
 
@@ -67,7 +67,7 @@ def build_from_parameters(kind: str, run_id: str, cluster: str, stored: Mapping[
     return build(run_id, cluster, decision)
 
 
-def read_decision(run: RunRecord, decision_type: type[DecisionT]) -> DecisionT | None:
+def read_decision[DecisionT](run: RunRecord, decision_type: type[DecisionT]) -> DecisionT | None:
     """Return the run's decision, or None if it cannot be read or is of another type."""
     try:
         decision = rebuild_procedure(run).decision

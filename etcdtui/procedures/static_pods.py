@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import starmap
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdtui.advice_text import Advice, ShellCommand, attach_command
 from etcdtui.errors import TimedOut, Unreachable
@@ -49,8 +49,6 @@ POLL_INTERVAL = 1.0
 MANUAL_STOP_ARGV: Final = ("sudo", "crictl", "stop", "--timeout=GRACE_PERIOD", "CONTAINER_ID")
 NOT_RESTARTED_FACT: Final = "found_started"
 _HOSTS_FACT: Final = "kubelet_hosts"
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -255,7 +253,7 @@ def _run_commands(
     )
 
 
-def _call_for_targets(
+def _call_for_targets[T](
     context: StepContext, function: Callable[[PodTarget], T], targets: Iterable[PodTarget]
 ) -> dict[PodTarget, T]:
     """Raises the first error, once all calls have ended."""

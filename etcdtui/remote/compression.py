@@ -6,9 +6,9 @@ none.
 
 from __future__ import annotations
 
-import sys
 import zlib
 from collections.abc import Sequence
+from compression import zstd
 from dataclasses import dataclass
 
 from etcdtui.errors import UnexpectedOutput
@@ -16,11 +16,6 @@ from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.remote.link import Direction, choose_codecs, record_traffic
 from etcdtui.remote.runner import CommandResult, Runner, Stream
 from etcdtui.shell import load_script
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 MAX_BLOCK_BYTES = 1 << 20  # decompressed at once
 MAX_WINDOW_BITS = 24  # limits zstd's memory to 16 MiB; level 1 needs 512 KiB

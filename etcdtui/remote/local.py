@@ -122,7 +122,7 @@ def _has_gnu_timeout() -> bool:
     """Return whether ``TIMEOUT_PROBE_COMMAND`` succeeds on this machine."""
     try:
         result = subprocess.run(command_wrapping.TIMEOUT_PROBE_COMMAND, capture_output=True, timeout=5)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     return result.returncode == 0
 

@@ -268,7 +268,7 @@ def compute_object_digest(
 
 def read_file_blocks(
     file: Path, meter: ProgressMeter, cancel_error: Cancelled, cancelled: CancelEvent | None
-) -> Generator[bytes, None, None]:
+) -> Generator[bytes]:
     """Yield the blocks of a local file and report progress. The caller must close the generator.
 
     Raises ``cancel_error`` if the upload is cancelled.

@@ -408,7 +408,7 @@ def _load_identities(pyrage: Any, path: Path) -> list[Any]:
             return [pyrage.ssh.Identity.from_buffer(content.encode())]
         lines = [line for line in map(str.strip, content.splitlines()) if line and not line.startswith("#")]
         identities = [pyrage.x25519.Identity.from_str(line) for line in lines]
-    except (pyrage.IdentityError, ValueError):
+    except pyrage.IdentityError, ValueError:
         raise invalid_error from None  # the original message may contain the key
     if not identities:
         raise invalid_error

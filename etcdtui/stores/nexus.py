@@ -278,7 +278,7 @@ class NexusStore:
                 "GET", url, error_prefix=error_prefix, headers={"Accept": "application/json"}
             )
             response = json.loads(body)
-        except (NotFound, ValueError):
+        except NotFound, ValueError:
             return None
         return response if isinstance(response, dict) and isinstance(response.get("items"), list) else None
 

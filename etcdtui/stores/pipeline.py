@@ -7,7 +7,7 @@ from collections.abc import Callable, Generator
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from etcdtui.advice_text import Advice
 from etcdtui.errors import Cancelled, ConnectionDropped, EtcdTuiError, NotAllowed
@@ -24,8 +24,7 @@ from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.stores.digests import RunningDigest
 from etcdtui.text import format_size, sanitize
 
-T = TypeVar("T")
-OffsetBlocks = Generator[tuple[int, bytes], None, None]
+OffsetBlocks = Generator[tuple[int, bytes]]
 """The blocks of a file, each with its offset. An empty block gives the caller a chance to cancel."""
 
 
@@ -159,7 +158,7 @@ class Download:
                 )
             return running_digest.hexdigest(), running_digest.has_valid_trailer
 
-    def _retry(self, attempt: Callable[[], T], meter: ProgressMeter) -> T:
+    def _retry[T](self, attempt: Callable[[], T], meter: ProgressMeter) -> T:
         """Repeat ``attempt`` for as long as the source allows. New bytes reset the failure count."""
         failures = 0
         stalled_since = 0.0

@@ -148,8 +148,7 @@ def find_local_backups(
                 f"{sanitize(reference)}: that user has no home directory on this machine."
             ) from exc
         with suppress(FileNotFoundError, NotADirectoryError, ValueError):
-            # Raise any permission error. Since Python 3.14, is_file() reports an inaccessible path as
-            # missing.
+            # Raise any permission error. is_file() reports an inaccessible path as missing.
             path.stat()
         if path.is_file() and path.name.endswith(MANIFEST_SUFFIX):
             raise ConfigError(

@@ -10,14 +10,12 @@ import logging
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from textual.message import Message
 from textual.message_pump import MessagePump
 
 from etcdtui.errors import EtcdTuiError
-
-T = TypeVar("T")
 
 
 @dataclass
@@ -27,7 +25,7 @@ class CallFinished(Message):
     callback: Callable[[], None]
 
 
-def run_in_background(
+def run_in_background[T](
     pump: MessagePump,
     call: Callable[[], T],
     on_success: Callable[[T], None],

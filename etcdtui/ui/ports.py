@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from etcdtui.errors import HostKeyUnknown
 from etcdtui.model.assessment.assessment import Assessment
@@ -194,10 +194,7 @@ class InterruptedRun(Protocol):
         """What to type to take it over, if it belongs to another machine."""
 
 
-InterruptedT = TypeVar("InterruptedT", bound=InterruptedRun)
-
-
-class ProcedurePort(Protocol[InterruptedT]):
+class ProcedurePort[InterruptedT: InterruptedRun](Protocol):
     """Plans and runs procedures. Every method except ``run`` may block."""
 
     def plan(self, request: PlanRequest, /) -> Procedure:

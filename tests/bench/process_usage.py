@@ -93,5 +93,5 @@ def read_resident_megabytes(pid: int) -> float | None:
 def _read_scheduler_seconds(pid: int) -> float | None:
     try:
         return int((PROC / str(pid) / "schedstat").read_text().split()[0]) / 1e9
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return None

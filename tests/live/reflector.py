@@ -123,7 +123,7 @@ class Reflector:
                 elif not self._watch():
                     # Like client-go: the result must be at least as recent as the last one.
                     listing, since = True, self.last_revision
-            except (OSError, http.client.HTTPException, ValueError):
+            except OSError, http.client.HTTPException, ValueError:
                 pass
             finally:
                 if self._api is not None:

@@ -81,7 +81,7 @@ class Trials:
         with self.open_world(case) as world:
             try:
                 return len(world.plan(STARTS[case.start].arrange(world)()).procedure.steps)
-            except (EtcdTuiError, Violation):
+            except EtcdTuiError, Violation:
                 return 0
 
     @contextmanager

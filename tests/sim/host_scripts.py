@@ -524,7 +524,7 @@ def verify_backup(shell, snapshot_path, archive_path):
     try:
         with tarfile.open(fileobj=io.BytesIO(_read(shell, archive_path) or b"")) as archive:
             shell.print(f"tar {len(archive.getnames())}")
-    except (tarfile.TarError, EOFError):
+    except tarfile.TarError, EOFError:
         shell.print("broken tar: Error is not recoverable: exiting now")
 
 

@@ -1,9 +1,11 @@
 """The table of releases, their source from this repository's history, and a way to run it on a lab."""
 
+import io
 import json
 import os
 import subprocess
 import sys
+import tarfile
 import time
 from pathlib import Path
 
@@ -34,8 +36,8 @@ def extract_release(release, parent):
         raise EtcdTuiError(f"git cannot export release {release}.", "Use a clone with the full history.")
     directory = parent / release
     directory.mkdir(exist_ok=True)
-    # Debian 12's tarfile has no extraction filters, and later versions warn without one.
-    subprocess.run(["tar", "-x"], input=result.stdout, cwd=directory, check=True)
+    with tarfile.open(fileobj=io.BytesIO(result.stdout)) as archive:
+        archive.extractall(directory)
     return directory
 
 

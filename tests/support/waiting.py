@@ -7,12 +7,11 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     import pytest
 
-T = TypeVar("T")
 
 WAIT_TIMEOUT = 120.0  # seconds to wait for an expected event
 PROCEDURE_TIMEOUT = 3 * WAIT_TIMEOUT  # for work that takes up to a minute on an idle machine
@@ -21,7 +20,7 @@ HANG_SECONDS = 600  # how long a simulated hang lasts
 NO_HANG_SECONDS = 60.0  # code that does not hang finishes within this time even on the slowest machine
 
 
-def poll_until(
+def poll_until[T](
     condition: Callable[[], T],
     message: Callable[[], object] | str = "the condition never became true",
     *,

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.tier("ci")  # grimp is in the dependency group "lint"
 
 ROOT = Path(__file__).parents[2]
 # Where the names differ
-DISTRIBUTIONS = {"yaml": "pyyaml", "markdown_it": "markdown-it-py", "backports": "backports.zstd"}
+DISTRIBUTIONS = {"yaml": "pyyaml", "markdown_it": "markdown-it-py"}
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 
 
@@ -56,7 +56,7 @@ def test_every_imported_package_is_declared_for_users(imports):
     source = "".join(file.read_text(encoding="utf-8") for file in (ROOT / "etcdtui").rglob("*.py"))
     by_name = re.findall(r'(?:import_module|find_spec)\(\s*"(\w+)', source)
     names = {name.partition(".")[0] for name in (*list_dependencies(imports, "etcdtui"), *by_name)}
-    foreign = names - sys.stdlib_module_names - {"etcdtui", "compression"}  # standard from Python 3.14
+    foreign = names - sys.stdlib_module_names - {"etcdtui"}
     assert "paramiko" in foreign
     assert {canonicalize_name(DISTRIBUTIONS.get(name, name)) for name in foreign} <= declared
 

@@ -6,7 +6,7 @@ import argparse
 import os
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import find_cluster_config, find_unselected_backup, list_backup_directories
@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from etcdtui.procedures.service import Operations
-
-T = TypeVar("T")
 
 
 def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
@@ -55,7 +53,7 @@ def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
             raise
 
 
-def plan_after_fetch(operations: Operations, plan: Callable[[], T]) -> T:
+def plan_after_fetch[T](operations: Operations, plan: Callable[[], T]) -> T:
     """Make a plan, and first fetch its backup if it asks for that. Raises NotAllowed.
 
     Once it is read, a backup may turn out to be another cluster's, and the plan may then ask for the next.

@@ -92,7 +92,7 @@ def _parse_since(argument: str) -> LogRequest:
         return LogRequest(span_seconds=seconds)
     try:
         since = datetime.fromisoformat(text).timestamp()
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         since = 0.0
     if since <= 0:
         raise argparse.ArgumentTypeError(

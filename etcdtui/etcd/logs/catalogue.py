@@ -9,7 +9,6 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Generic, TypeVar
 
 from etcdtui.etcd.logs import categories
 from etcdtui.model.cluster.measurements.profile import LogEventKind
@@ -19,7 +18,6 @@ from etcdtui.model.logs.entries import LogEvent, WarningCategory
 _HARMFUL_WEIGHT = 40
 _CAPITAL_PATTERN = re.compile(r"(?<!\\)[A-Z]")  # in a pattern, unless it names a class of characters
 _ANCHOR_PATTERN = re.compile(r"(?<!\[)\^")
-_Meaning = TypeVar("_Meaning")
 
 
 @dataclass(frozen=True, slots=True)
@@ -321,14 +319,14 @@ KNOWN_MESSAGES = (
 )
 
 
-class _MessageIndex(Generic[_Meaning]):
+class _MessageIndex[Meaning]:
     """Looks up one kind of meaning."""
 
-    def __init__(self, get_meaning: Callable[[KnownMessage], _Meaning | None]) -> None:
+    def __init__(self, get_meaning: Callable[[KnownMessage], Meaning | None]) -> None:
         self._get_meaning = get_meaning
 
     @cached_property
-    def _patterns(self) -> list[tuple[re.Pattern[str], _Meaning]]:
+    def _patterns(self) -> list[tuple[re.Pattern[str], Meaning]]:
         """The patterns in lower case, which is faster than ``re.IGNORECASE``."""
         return [
             (re.compile(_CAPITAL_PATTERN.sub(lambda match: match[0].lower(), known.pattern)), meaning)
@@ -337,22 +335,22 @@ class _MessageIndex(Generic[_Meaning]):
         ]
 
     @cached_property
-    def _unanchored_patterns(self) -> list[tuple[re.Pattern[str], _Meaning]]:
+    def _unanchored_patterns(self) -> list[tuple[re.Pattern[str], Meaning]]:
         return [
             (re.compile(_ANCHOR_PATTERN.sub("", known.pattern)), meaning) for known, meaning in self._patterns
         ]
 
-    def search(self, message: str) -> _Meaning | None:
+    def search(self, message: str) -> Meaning | None:
         text = message.lower()
         return next((meaning for pattern, meaning in self._patterns if pattern.search(text)), None)
 
-    def list_matches(self, message: str) -> Iterator[tuple[re.Match[str], _Meaning]]:
+    def list_matches(self, message: str) -> Iterator[tuple[re.Match[str], Meaning]]:
         """Yield the messages anywhere in a line, whose prefix may have any form."""
         text = message.lower()
         patterns = self._unanchored_patterns
         return ((match, meaning) for pattern, meaning in patterns if (match := pattern.search(text)))
 
-    def match_start(self, message: str) -> _Meaning | None:
+    def match_start(self, message: str) -> Meaning | None:
         text = message.lower()
         return next((meaning for pattern, meaning in self._patterns if pattern.match(text)), None)
 

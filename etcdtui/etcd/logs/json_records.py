@@ -48,7 +48,7 @@ class JsonRecordRewriter:
             try:
                 record, end = _DECODER.raw_decode(text, start)
                 output.append(f"\n{self._format_record(record)}\n".encode(errors="replace").decode())
-            except (ValueError, RecursionError):
+            except ValueError, RecursionError:
                 self.has_broken_array |= self._is_at_record
                 output.append(text[position:start])
                 position, self._is_at_record = start, False

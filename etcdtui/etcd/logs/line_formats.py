@@ -88,7 +88,7 @@ def extract_message(line: str) -> str:
 def _split_json(text: str) -> SplitLine | None:
     try:
         fields = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         fields = dict(_TRUNCATED_FIELD_PATTERN.findall(text))
     message = fields.pop("msg", None)
     if not isinstance(message, str):
@@ -105,7 +105,7 @@ def parse_log_time(text: str) -> float | None:
             at = (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
         else:
             at = float(text)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return at if 0 <= at < MAX_EPOCH_SECONDS else None
 

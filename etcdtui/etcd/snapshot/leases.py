@@ -31,7 +31,7 @@ def find_last_renewal(page: Leaf) -> float | None:
                 renewed_at = _parse_renew_time(fields[VALUE_FIELD])
                 if 0 < renewed_at < _MAX_SECONDS:
                     return renewed_at
-        except (DamagedDatabase, ValueError, KeyError, TypeError, RecursionError):
+        except DamagedDatabase, ValueError, KeyError, TypeError, RecursionError:
             continue  # a deletion, or a Lease that nobody holds
     return None
 

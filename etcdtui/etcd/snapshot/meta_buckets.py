@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdtui.etcd import cluster_version
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, MetaPage, PagedFile
@@ -34,7 +34,6 @@ from etcdtui.text import sanitize
 KEY_BUCKET: Final = b"key"
 # buckets that are read completely
 SMALL_BUCKETS: Final = (b"meta", b"members", b"members_removed", b"cluster", b"alarm", b"auth")
-_T = TypeVar("_T")
 MAX_SMALL_BUCKET_ENTRIES: Final = 10_000  # maximum number of entries in such a bucket
 _ALARM_NAMES: Final = {1: "NOSPACE", 2: "CORRUPT"}
 
@@ -95,7 +94,7 @@ def extract_facts(
     """Return the cluster facts in the file, and a message for each fact that could not be read."""
     unreadable: list[str] = []
 
-    def parse_or_default(parse: Callable[[], _T], default: _T) -> _T:
+    def parse_or_default[T](parse: Callable[[], T], default: T) -> T:
         try:
             return parse()
         except DamagedDatabase as damage:

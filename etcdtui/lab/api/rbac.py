@@ -67,7 +67,7 @@ def find_account(directory: Path, token: str) -> LabAccount | None:
     """Return the account with this token, or None."""
     try:
         accounts = json.loads((directory / "api" / "accounts.json").read_text(encoding="utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     entry = accounts.get(token)
     return LabAccount(str(entry["user"]), entry["rules"]) if entry else None

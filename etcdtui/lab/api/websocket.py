@@ -87,9 +87,9 @@ class MessageChannel:
                         if frame.message_finished:
                             messages.append(bytes(self._message))
                             self._message.clear()
-        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except ssl.SSLWantReadError, ssl.SSLWantWriteError:
             pass  # nothing more has arrived
-        except (OSError, ValueError, ParseFailed):
+        except OSError, ValueError, ParseFailed:
             self.is_disconnected = True
         return messages
 
@@ -105,7 +105,7 @@ class MessageChannel:
                 self._send_queue[0] = self._send_queue[0][sent:]
                 if not self._send_queue[0]:
                     self._send_queue.popleft()
-        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except ssl.SSLWantReadError, ssl.SSLWantWriteError:
             pass  # the client accepts no more for now
         except OSError:
             self.is_disconnected = True

@@ -157,7 +157,7 @@ def _serve_connection(connection: socket.socket, key: paramiko.PKey, settings: S
     transport.add_server_key(key)
     try:
         transport.start_server(server=LabSshSession(settings))
-    except (paramiko.SSHException, OSError, EOFError):
+    except paramiko.SSHException, OSError, EOFError:
         transport.close()
         return
     open_channels: list[paramiko.Channel] = []

@@ -197,7 +197,7 @@ def can_log_in(layout: LabLayout, node: LabNode) -> bool:
             timeout=20,
             check=False,
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     return result.stdout.decode(errors="replace").strip() == node.name
 

@@ -100,7 +100,7 @@ class EtcdOperator:
                 self._election.note_outage()
             elif self._election.renew():
                 self._reconcile(members or ())
-        except (LabApiError, OSError):  # also if an object or host has just disappeared
+        except LabApiError, OSError:  # also if an object or host has just disappeared
             self._election.note_outage()
 
     def _list_members(self) -> tuple[LabMember, ...] | None:

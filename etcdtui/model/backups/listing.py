@@ -32,7 +32,7 @@ def parse_manifest(raw: bytes, name: str) -> ManifestReading:
         return ManifestReading(manifest_from_json(json.loads(raw)))
     except BadManifest as error:
         return ManifestReading(error=f"{sanitize(name)}: {error}")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return ManifestReading(
             error=f"{sanitize(name)} is not valid JSON. It is truncated, or was written by something else."
         )

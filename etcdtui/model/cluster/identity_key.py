@@ -4,13 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache, wraps
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
-class IdentityKey(Generic[T]):
+class IdentityKey[T]:
     """Compares an immutable value by identity. Holding a reference prevents its id() from being reused."""
 
     __slots__ = ("value",)
@@ -25,7 +21,7 @@ class IdentityKey(Generic[T]):
         return isinstance(other, IdentityKey) and self.value is other.value
 
 
-def cache_per_view(evaluate: Callable[[T], R]) -> Callable[[T], R]:
+def cache_per_view[T, R](evaluate: Callable[[T], R]) -> Callable[[T], R]:
     """Make a pure function of a view run once for each view, however many rules and panes ask for it."""
 
     @lru_cache(maxsize=16)

@@ -9,7 +9,6 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter, itemgetter
-from typing import TypeVar
 
 from etcdtui.model.cluster.measurements.delays import (
     EPISODE_GAP_SECONDS,
@@ -47,8 +46,6 @@ _SLOWNESS_NOUNS = {
     warning_codes.SLOW_REQUEST: ("slow request", "slow requests"),
     warning_codes.SLOW_READ_INDEX: ("wait for the leader", "waits for the leader"),
 }
-
-T = TypeVar("T")
 
 
 _TITLES = {
@@ -235,7 +232,7 @@ def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
             )
 
 
-def group_periods(
+def group_periods[T](
     items: Iterable[T], get_period: Callable[[T], tuple[float, float]], max_pause: float
 ) -> list[list[T]]:
     """Group consecutive periods that are at most ``max_pause`` seconds apart."""

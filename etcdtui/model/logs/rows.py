@@ -6,15 +6,12 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from operator import attrgetter
-from typing import TypeVar
 
 from etcdtui.model.logs.entries import LogEntry, LogLevel
 from etcdtui.model.logs.request import is_same_node
 
 MAX_FOLD_PAUSE_SECONDS = 60.0  # After a longer pause, a message gets a new row.
 MAX_FOLD_SPAN_SECONDS = 300.0  # A message that never stops gets a new row this often.
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -179,7 +176,7 @@ class RowBuilder:
         )
 
 
-def _merge_sorted(items: list[T], new_items: list[T], get_time: Callable[[T], float]) -> None:
+def _merge_sorted[T](items: list[T], new_items: list[T], get_time: Callable[[T], float]) -> None:
     """Merge new items into a sorted list. Only the end that they overlap is sorted again."""
     if new_items:
         start = bisect_right(items, min(map(get_time, new_items)), key=get_time)

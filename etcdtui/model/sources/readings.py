@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Generic, TypeVar, cast
+from typing import cast
 
 from etcdtui.model.sources.failures import SourceFailure
 from etcdtui.model.sources.unknown import Unknown, UnknownReason
 
-T = TypeVar("T")
 
-
-@dataclass(frozen=True)  # with slots, Reading[int]() is a TypeError in Python 3.11
-class Reading(Generic[T]):
+@dataclass(frozen=True, slots=True)
+class Reading[T]:
     """The last good value of a source. Times are in epoch seconds.
 
     ``problem`` is set while the source is failing. The last ``value`` is kept with its age, so a failing

@@ -9,13 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from typing import TypeVar
 
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.text import join_with_and, sanitize
 
-T = TypeVar("T")
-D = TypeVar("D")
 # Subjects that are one of these and a name are listed together.
 CONTAINERS_OF, ETCD_ON = "the containers of ", "etcd on "
 
@@ -82,7 +79,7 @@ class Unknown:
         return self.detail or _PHRASE_BY_REASON[self.reason]
 
 
-def get_seen(fact: T | Unknown, default: D) -> T | D:
+def get_seen[T, D](fact: T | Unknown, default: D) -> T | D:
     """Return the fact, or ``default`` if it is unknown.
 
     This is for code that reports or shows what it sees, and concludes nothing from what it does not.

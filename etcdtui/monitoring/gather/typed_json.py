@@ -227,7 +227,8 @@ def _resolve_annotation(dataclass: type, field: dataclasses.Field[Any]) -> Any:
     if not isinstance(field.type, str):
         return field.type
     owner = next(base for base in dataclass.__mro__ if field.name in getattr(base, "__annotations__", ()))
-    names = vars(sys.modules[owner.__module__])
+    parameters = {parameter.__name__: parameter for parameter in owner.__type_params__}
+    names = vars(sys.modules[owner.__module__]) | parameters
     try:
         return eval(field.type, names)
     except NameError:  # The name is imported only for the type checker.

@@ -6,13 +6,10 @@ import threading
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
 
 from etcdtui.errors import HostKeyUnknown
 from etcdtui.model.cluster.view import HostView
 from etcdtui.model.sources.readings import Reading
-
-T = TypeVar("T")
 
 
 class UnknownHostKeys:
@@ -52,7 +49,7 @@ class UnknownHostKeys:
 def clear_key_problems(key: HostKeyUnknown, host: HostView) -> HostView:
     """Return the host without the failures that a now trusted key caused. The next login may take seconds."""
 
-    def clear(reading: Reading[T]) -> Reading[T]:
+    def clear[T](reading: Reading[T]) -> Reading[T]:
         is_about_key = reading.problem is not None and reading.problem.host_key == key.fingerprint
         return replace(reading, problem=None, failing_since=None) if is_about_key else reading
 

@@ -9,11 +9,9 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from enum import IntEnum, auto
-from typing import Any, TypeVar
+from typing import Any
 
 from etcdtui.errors import TimedOut
-
-T = TypeVar("T")
 
 
 class ProbeKind(IntEnum):
@@ -37,7 +35,7 @@ class ProbeQueue:
         self._waiting: list[tuple[ProbeKind, Future[Any]]] = []
         self._is_busy = False
 
-    def run(self, kind: ProbeKind, read: Callable[[], T], timeout: float) -> T:
+    def run[T](self, kind: ProbeKind, read: Callable[[], T], timeout: float) -> T:
         """Return the result of ``read``. Raises its errors, or TimedOut if it cannot start in time."""
         result: Future[T] = Future()
 
@@ -61,7 +59,7 @@ class ProbeQueue:
         self._is_busy = True
         return claimed
 
-    def _read_for_all(self, read: Callable[[], T], results: list[Future[T]]) -> None:
+    def _read_for_all[T](self, read: Callable[[], T], results: list[Future[T]]) -> None:
         try:
             value = read()
         except Exception as error:  # each caller raises it

@@ -65,13 +65,13 @@ class HostLogTransport:
             return LogExcerpt(lines[1:], is_cut=True)  # the first line is incomplete
         return LogExcerpt(lines, is_cut=len(lines) >= window.max_lines)
 
-    def follow(self, stream: LogStream, window: LogWindow) -> Generator[list[str], None, None]:
+    def follow(self, stream: LogStream, window: LogWindow) -> Generator[list[str]]:
         """Yield lines as they arrive until the container exits, and an empty list whenever there are none."""
         return self._stream_lines(
             host_commands.build_follow_command(self._layout, stream, window), bulk=False
         )
 
-    def _stream_lines(self, command: Sequence[str], *, bulk: bool) -> Generator[list[str], None, None]:
+    def _stream_lines(self, command: Sequence[str], *, bulk: bool) -> Generator[list[str]]:
         runner = compress_streams(self._runner) if bulk else self._runner
         stream = runner.stream(wrap_to_exit_on_eof(command), timeout=START_TIMEOUT, bulk=bulk)
         splitter = LineSplitter()

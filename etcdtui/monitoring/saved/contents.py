@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import cache, partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from etcdtui.errors import ConfigError, UnexpectedOutput
 from etcdtui.etcd import etcdctl_output
@@ -30,8 +30,6 @@ from etcdtui.openshift.must_gather.members import EtcdInfo
 from etcdtui.openshift.must_gather.saved_api import SavedApi, guess_resource
 from etcdtui.openshift.pastes.outputs import find_last_moment
 from etcdtui.text import describe_exception, join_with_and
-
-T = TypeVar("T")
 
 _ETCD_INFO_PARSERS: dict[str, tuple[str, Callable[[str], Any]]] = {
     "member_list": ("members", etcdctl_output.parse_member_list),
@@ -212,11 +210,11 @@ def _parse_one(content: bytes) -> Any:
     return next(iter(parse_documents(content)), None)
 
 
-def _parse_text(parse: Callable[[str], T], content: bytes) -> T:
+def _parse_text[T](parse: Callable[[str], T], content: bytes) -> T:
     return parse(content.decode("utf-8-sig", "replace"))
 
 
-def _parse_file(
+def _parse_file[T](
     files: SavedFiles, path: Path, parse: Callable[[bytes], T], content: bytes | None = None
 ) -> T | None:
     """Return None for an empty file too, which is what a failed command leaves."""

@@ -123,7 +123,7 @@ def _read_inventory_file(path: Path) -> Inventory:
                 str(raw.get("given_node_address", "")),
             ),
         )
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError:
         return Inventory()
 
 

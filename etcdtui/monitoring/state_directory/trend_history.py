@@ -72,5 +72,5 @@ def _load_history(path: Path) -> dict[str, Samples]:
             str(key): tuple((float(timestamp), int(value)) for timestamp, value in samples)
             for key, samples in data.items()
         }
-    except (OSError, ValueError, TypeError, AttributeError):
+    except OSError, ValueError, TypeError, AttributeError:
         return {}

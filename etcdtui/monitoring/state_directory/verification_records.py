@@ -82,7 +82,7 @@ def _parse_record(raw: bytes) -> CopyReading | None:
 
     try:
         reading = msgspec.json.decode(raw, type=CopyReading)
-    except (ValueError, msgspec.MsgspecError):
+    except ValueError, msgspec.MsgspecError:
         return None
     return reading if reading.files else None
 

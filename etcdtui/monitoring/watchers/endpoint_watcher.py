@@ -223,7 +223,7 @@ class EndpointWatcher(Watcher):
         try:
             if any(self._try_gateway_port(query_host, port) for port in ports):
                 return True
-        except (ClientCertificateRejected, ConnectionDropped):  # with TLS 1.3, a rejection can be a reset
+        except ClientCertificateRejected, ConnectionDropped:  # with TLS 1.3, a rejection can be a reset
             # If the query host's own member accepts the certificate, the fault may be this member's.
             if own_host is None or not self._has_failing_member(query_host):
                 raise
@@ -264,7 +264,7 @@ class EndpointWatcher(Watcher):
             # Perhaps only the connection to the own host is lost, which the query host can find out.
             self._gateway_host = ""
             self._close_pipe()
-        except (NoGateway, Unreachable):
+        except NoGateway, Unreachable:
             # A closed connection does not reveal the cause, so connect again to find it.
             if not self._is_query_host_current():
                 raise
@@ -303,7 +303,7 @@ class EndpointWatcher(Watcher):
             return True
         except NoGateway:
             pass
-        except (Unreachable, TlsFailed, UnexpectedOutput):
+        except Unreachable, TlsFailed, UnexpectedOutput:
             if pipe.is_warm or port == get_client_port(self.url):
                 raise
             self._require_working_query_host(query_host)

@@ -68,7 +68,7 @@ def extract_requests(log_tail: bytes) -> bytes:
             # Only the last field may contain spaces, and none a line break.
             fields = ["_".join(value.split()) or "-" for value in values]
             account = " ".join(event["user"].get("username", "")[:200].split()) or "-"
-        except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        except ValueError, LookupError, TypeError, AttributeError, RecursionError:
             continue
         lines.append(" ".join((*fields, account)) + "\n")
     return "".join(lines).encode("utf-8", "replace")

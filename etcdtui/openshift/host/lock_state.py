@@ -57,7 +57,7 @@ def parse_lock(line: str) -> Lock | None:
         if not RUN_ID_PATTERN.match(run):
             raise ValueError(run)
         created = float(since)
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return Lock(
             run="",
             owner="",
@@ -107,7 +107,7 @@ def _parse_progress(run: str, text: str) -> RunProgress:
         keep_off, nodes = _parse_names(fields["keep_off"]), _parse_names(fields["nodes"])
         step = sanitize(text_at(fields, "step"), _MAX_VALUE_CHARS)
         progress = RunProgress(step, keep_off, int(fields["voters"]), nodes, fields["has_record"] is True)
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return RunProgress()
     return _add_state(progress, fields)
 
@@ -125,7 +125,7 @@ def _add_state(progress: RunProgress, fields: dict[str, Any]) -> RunProgress:
             state_seconds=float(seconds),
             changed_nodes=_parse_names(fields["changed"]),
         )
-    except (ValueError, KeyError, TypeError, OverflowError):
+    except ValueError, KeyError, TypeError, OverflowError:
         return progress
 
 

@@ -158,7 +158,7 @@ def parse_host_pods(sections: Mapping[str, Sequence[str]]) -> HostPods | None:
             _compute_kubelet_start(float(now), uptimes),
             float(now),
         )
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return None
 
 

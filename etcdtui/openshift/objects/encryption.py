@@ -63,7 +63,7 @@ def parse_keys(config: bytes) -> list[EncryptionKey]:
             for cipher in CIPHERS
             for key in (provider.get(cipher) or {}).get("keys", ())
         ]
-    except (Undecodable, yaml.YAMLError, AttributeError, LookupError, TypeError, ValueError):
+    except Undecodable, yaml.YAMLError, AttributeError, LookupError, TypeError, ValueError:
         return []  # the parser's message would quote a key
 
 

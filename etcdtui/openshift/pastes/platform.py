@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from etcdtui.model.cluster.platform import NodeFacts, PodFacts
 from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
 from etcdtui.model.sources.pasted_output import OutputKind, PastedOutput, PastedRow
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import sanitize
-
-T = TypeVar("T", NodeFacts, PodFacts)
 
 
 def add_pasted_rows(facts: PlatformFacts, pasted: PastedOutput) -> PlatformFacts:
@@ -60,7 +57,9 @@ def _shows_all_nodes(pasted: PastedOutput) -> bool:
     return pasted.has_start_of_nodes and has_end and not is_masked and not is_renamed
 
 
-def _add_failures(saved: Sequence[T], shown: Sequence[T], is_failing: Callable[[T], bool]) -> tuple[T, ...]:
+def _add_failures[T: (NodeFacts, PodFacts)](
+    saved: Sequence[T], shown: Sequence[T], is_failing: Callable[[T], bool]
+) -> tuple[T, ...]:
     """An object says more than its row, but it may be older, so it must not hide a failure."""
     by_name = {item.name: item for item in saved}
     for item in filter(is_failing, shown):

@@ -120,7 +120,7 @@ def has_verified_contents(copy: BackupCopy) -> bool:
             status = path.stat()
             if _compute_digest(path, status.st_ino, status.st_ctime_ns) != file.sha256:
                 return False
-    except (OSError, EtcdTuiError):
+    except OSError, EtcdTuiError:
         return False
     return True
 

@@ -79,7 +79,7 @@ def check_host_api(view: ClusterView, find_host: Callable[[], str]) -> list[Doct
 def _has_bare_metal_machines(api: ApiClient) -> bool:
     try:
         return any(map(machine_api.is_bare_metal, api.get_list(machine_api.MACHINES_PATH)))
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return False
 
 

@@ -7,17 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Concatenate
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.procedure import Check, Reporter, StepContext, Work
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def deferred(function: Callable[Concatenate[StepContext, P], T]) -> Callable[P, Callable[[StepContext], T]]:
+def deferred[**P, T](
+    function: Callable[Concatenate[StepContext, P], T],
+) -> Callable[P, Callable[[StepContext], T]]:
     """Decorate a check or a gate factory, so that calling it binds every argument except the context."""
 
     def bind(*args: P.args, **kwargs: P.kwargs) -> Callable[[StepContext], T]:
@@ -26,7 +25,7 @@ def deferred(function: Callable[Concatenate[StepContext, P], T]) -> Callable[P, 
     return bind
 
 
-def deferred_work(
+def deferred_work[**P](
     function: Callable[Concatenate[StepContext, Reporter, P], CheckResult],
 ) -> Callable[P, Work]:
     """Decorate local work like ``deferred``. The engine also passes it a reporter for its progress."""
@@ -37,7 +36,7 @@ def deferred_work(
     return bind
 
 
-def precheck(
+def precheck[**P](
     code: Refusal,
 ) -> Callable[[Callable[Concatenate[StepContext, P], CheckResult]], Callable[P, Check]]:
     """Decorate a check like ``deferred``, and give its refusals ``code`` unless they have their own."""

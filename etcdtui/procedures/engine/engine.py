@@ -520,7 +520,7 @@ class _StepSequence:
 
         try:
             return self._session.run_with_progress(step, resume, "Resuming updates", interruptible=False)
-        except (EtcdTuiError, LeftRunning):
+        except EtcdTuiError, LeftRunning:
             return False
 
     def _make_cancelled_result(self) -> Finished:

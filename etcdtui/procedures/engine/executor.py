@@ -167,7 +167,7 @@ class Executor:
         """Return whether the step's job exists on its host now."""
         try:
             return self._make_follower(step, step_history).query_state().state != "absent"
-        except (JobLost, EtcdTuiError):
+        except JobLost, EtcdTuiError:
             return False
 
     def _make_follower(self, step: Step, step_history: StepHistory) -> JobFollower:

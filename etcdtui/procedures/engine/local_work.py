@@ -89,7 +89,7 @@ class Worker:
 
         try:
             return self._session.run_with_progress(self._step, call, self._publish_progress)
-        except (LeftRunning, CancelRequested, Declined):
+        except LeftRunning, CancelRequested, Declined:
             self._stop.set()
             finished.wait(CANCEL_GRACE_SECONDS)
             raise

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, asdict, dataclass, field, is_dataclass, replace
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, cast
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.etcd.commands import ClientAccess
@@ -41,9 +41,6 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.model.cluster.storage.database_usage import SpaceUsage
     from etcdtui.model.cluster.unread_sources import UnreadSource
-
-
-DecisionT = TypeVar("DecisionT")
 
 
 class KubernetesApi(Protocol):
@@ -686,7 +683,7 @@ class Procedure:
             self.openshift_id,
         )
 
-    def get_decision(self, decision_type: type[DecisionT]) -> DecisionT:
+    def get_decision[DecisionT](self, decision_type: type[DecisionT]) -> DecisionT:
         """Return the decision, for a caller that knows the kind of this procedure."""
         return cast(DecisionT, self.decision)
 

@@ -42,7 +42,7 @@ def build_task_facts(*items: RemainingTask | str) -> dict[str, Any]:
 def read_tasks(facts: Mapping[str, Any]) -> tuple[RemainingTask, ...]:
     try:
         return tuple(map(_decode_task, facts[TASKS_FACT]))
-    except (KeyError, TypeError, ValueError):  # the texts are enough to show them
+    except KeyError, TypeError, ValueError:  # the texts are enough to show them
         return tuple(RemainingTask(str(text)) for text in facts.get(NEXT_STEPS_FACT) or ())
 
 

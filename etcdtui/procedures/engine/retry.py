@@ -6,17 +6,14 @@ tenacity is not used, because the waits must follow the run's clock and its canc
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from etcdtui.errors import Cancelled, DatabaseFull, Unreachable
 from etcdtui.procedures.engine.procedure import Reporter
 
 RETRY_INTERVAL = 2.0  # seconds between two attempts
 
-T = TypeVar("T")
 
-
-def retry_while_unreachable(report: Reporter, call: Callable[[], T], service_name: str = "the API") -> T:
+def retry_while_unreachable[T](report: Reporter, call: Callable[[], T], service_name: str = "the API") -> T:
     """Retry ``call`` while the service is unreachable, and report the outage once. Raises Cancelled.
 
     Plain writes to the API belong in ``ApiWrites``. Any other ``call`` that changes something must first read

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from types import MappingProxyType
-from typing import Any, TypeVar
+from typing import Any
 
 from etcdtui.local_files import TransferProgress
 from etcdtui.model.cluster.lock import LOCK_REFRESH_INTERVAL
@@ -18,7 +18,6 @@ from etcdtui.procedures.journal.writer import RecordWriter
 from etcdtui.procedures.states import StepState, UserChoice
 from etcdtui.runtime import Runtime
 
-T = TypeVar("T")
 MAX_OUTPUT_CHARS = 1024 * 1024  # of one command; the rest is not passed on
 PROMPT_WAIT_SECONDS = 3600.0  # one round of waiting; a prompt itself never times out
 
@@ -190,7 +189,7 @@ class RunSession:
 
     # -- Waiting
 
-    def run_with_progress(
+    def run_with_progress[T](
         self,
         step: Step,
         call: Callable[[], T],

@@ -292,7 +292,7 @@ def _read_parameters(header: RunHeader) -> Mapping[str, Any]:
         return header.parameters
     try:
         return migrate_parameters(header.procedure, header.parameters)
-    except (AttributeError, ConfigError, LookupError, RecursionError, TypeError, ValueError):
+    except AttributeError, ConfigError, LookupError, RecursionError, TypeError, ValueError:
         return {}  # the record still opens, and rebuilding its plan reports the damage
 
 
@@ -302,7 +302,7 @@ def _parse_entry(run_id: str, line: bytes) -> JournalEntry | None:
         facts = {key: value for key, value in raw.items() if key not in {"at", "kind", "step"}}
         time.localtime(raw["at"])  # reject a time that cannot be displayed
         return JournalEntry(run_id, float(raw["at"]), str(raw["kind"]), str(raw.get("step", "")), facts)
-    except (ArithmeticError, AttributeError, KeyError, OSError, RecursionError, TypeError, ValueError):
+    except ArithmeticError, AttributeError, KeyError, OSError, RecursionError, TypeError, ValueError:
         return None
 
 

@@ -228,7 +228,7 @@ class Journal:
         """
         try:
             names = json.loads(run.path.with_suffix(_ASSIGNMENT_SUFFIX).read_bytes())
-        except (OSError, RecursionError, ValueError):
+        except OSError, RecursionError, ValueError:
             return ()
         return tuple(map(str, names)) if isinstance(names, list) else ()
 

@@ -307,7 +307,7 @@ class CsrApprover:
                 csrs.build_approval_path(path, displayed.name),
                 csrs.build_approval(document, now, str(get_current_process())),
             )
-        except (NotFound, Conflict):
+        except NotFound, Conflict:
             return False
         return True
 

@@ -159,7 +159,7 @@ def read_optional_object(api: KubernetesApi, path: str) -> Mapping[str, Any]:
     """Return an object, or an empty mapping if this release has none or this login may not read it."""
     try:
         return api.get(path)
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return {}
 
 

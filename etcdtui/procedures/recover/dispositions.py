@@ -131,7 +131,7 @@ class _ObjectClassifier:
             return self._classify_against_cluster(key, body)
         except Forbidden as error:
             return ObjectVerdict(DispositionReason.FORBIDDEN, error.permission or error.message)
-        except (Unreachable, UnexpectedOutput):
+        except Unreachable, UnexpectedOutput:
             if ref.version == "v1":  # without the core API, nothing can be recovered
                 raise
             return self._unavailable_apis.setdefault(

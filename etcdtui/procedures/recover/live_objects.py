@@ -84,7 +84,7 @@ class LiveObjects:
             return self.find(ref)
         except Forbidden:
             return None
-        except (Unreachable, UnexpectedOutput):
+        except Unreachable, UnexpectedOutput:
             if not ref.group:
                 raise
             return None
@@ -104,7 +104,7 @@ class LiveObjects:
         """Return the objects of a kind in all namespaces, or none if the user may not list them."""
         try:
             return self._list(ObjectRef(version, kind, "", ""))
-        except (Forbidden, NotFound):
+        except Forbidden, NotFound:
             return []
 
     def _list(self, ref: ObjectRef) -> list[ObjectBody]:

@@ -51,7 +51,7 @@ def _repair_authorities(cluster: dict[str, Any]) -> None:
         else:
             source = f"its certificate-authority {cluster['certificate-authority']}"
             data = read_bytes(Path(cluster["certificate-authority"]))
-    except (KeyError, OSError):  # the library reports a file that it cannot read
+    except KeyError, OSError:  # the library reports a file that it cannot read
         return
     except ValueError as exc:
         raise ValueError(f"{source} cannot be decoded") from exc
@@ -60,7 +60,7 @@ def _repair_authorities(cluster: dict[str, Any]) -> None:
     def can_load(pem: str) -> bool:
         try:
             context.load_verify_locations(cadata=pem)
-        except (ssl.SSLError, ValueError):
+        except ssl.SSLError, ValueError:
             return False
         return True
 

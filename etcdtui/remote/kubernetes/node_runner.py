@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from etcdtui.errors import NotFound, PodMissing, Unreachable
 from etcdtui.openshift import etcd_pod
@@ -20,8 +20,6 @@ if TYPE_CHECKING:  # kubernetes is slow to import, and not needed where SSH work
     from etcdtui.remote.kubernetes.debug_pod import DebugPod
     from etcdtui.remote.kubernetes.pod_exec import PodExecStream
     from etcdtui.remote.kubernetes.pod_runner import PodRunner
-
-T = TypeVar("T")
 
 
 class NodeRunner:
@@ -81,7 +79,9 @@ class NodeRunner:
         if debug_pod is not None:
             debug_pod.close()
 
-    def _dispatch_to_pod(self, argv: Sequence[str], action: Callable[[PodRunner, tuple[str, ...]], T]) -> T:
+    def _dispatch_to_pod[T](
+        self, argv: Sequence[str], action: Callable[[PodRunner, tuple[str, ...]], T]
+    ) -> T:
         """Call ``action`` with the runner of the right pod for ``argv`` and the command to run in it."""
         prefix, command = split_sudo_prefix(argv)
         if etcd_pod.has_exec_prefix(prefix):

@@ -243,5 +243,5 @@ def _parse_exit_status(message: bytes) -> tuple[int, bytes]:
         if status.get("reason") == "NonZeroExitCode":
             return int(causes[0]["message"]), b""  # the message is the exit code
         return 127, str(status.get("message", "")).encode()  # as in a shell that cannot run the command
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return -1, message[:400]

@@ -9,5 +9,5 @@ def parse_quantity(text: str) -> float:
 
     try:
         return float(utils.parse_quantity(text))
-    except (ValueError, ArithmeticError):
+    except ValueError, ArithmeticError:
         return 0.0

@@ -141,7 +141,7 @@ class WebSocket:
                 raise WebSocketClosed(closed_locally=True)
             try:
                 data = self._connection.recv(_READ_BYTES)
-            except (ssl.SSLWantReadError, BlockingIOError):
+            except ssl.SSLWantReadError, BlockingIOError:
                 return b"", False
             except ssl.SSLWantWriteError:
                 return b"", True
@@ -162,7 +162,7 @@ class WebSocket:
                 try:
                     sent_bytes = self._connection.send(rest)
                     rest = rest[sent_bytes:]
-                except (ssl.SSLWantWriteError, BlockingIOError):
+                except ssl.SSLWantWriteError, BlockingIOError:
                     pass
                 except ssl.SSLWantReadError:
                     event = select.POLLIN

@@ -66,7 +66,7 @@ def find_public_key(path: str) -> bytes | None:
         return bytes(read_public_blob(path.removesuffix(".pub") + ".pub").key_blob)
     try:
         message = Message(base64.b64decode(_find_private_key(path)["body"]))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     if message.get_bytes(len(_OPENSSH_KEY_MAGIC)) != _OPENSSH_KEY_MAGIC:
         return None

@@ -177,7 +177,7 @@ def _read_file(file: str) -> KnownHosts:
 
     try:
         data = read_bytes(Path(file), MAX_FILE_BYTES)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         if os.path.islink(file):
             return fail("it is a link to a file that does not exist", can_append=True)
         return KnownHosts(())
@@ -206,7 +206,7 @@ def parse_known_hosts(data: bytes, file: str) -> KnownHosts:
         try:
             names, key_type, encoded_key = fields[:3]
             blob = base64.b64decode(encoded_key, validate=True)
-        except (ValueError, binascii.Error):
+        except ValueError, binascii.Error:
             notes.append(f"{file}, line {line_number} is not a host key and was ignored.")
             continue
         is_revoked = marker == "@revoked"
@@ -257,7 +257,7 @@ def _matches_hashed_name(names: str, name: str) -> bool:
         # SHA-1 is what the file format prescribes.
         computed = hmac.new(base64.b64decode(salt), name.encode(), "sha1").digest()
         return hmac.compare_digest(computed, base64.b64decode(digest))
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         return False
 
 

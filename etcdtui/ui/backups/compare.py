@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence, Set
-from typing import ClassVar, TypeVar
+from typing import ClassVar
 
 from textual import events, on
 from textual.app import ComposeResult
@@ -41,10 +41,8 @@ CHANGE_STYLES = {
 NO_NAMESPACE_LABEL = "(none)"  # for resources without a namespace
 MAX_NAMED_NAMESPACES = 3  # deleted namespaces that the summary names
 
-T = TypeVar("T")
 
-
-class MarkedTable(SortableTable[T]):
+class MarkedTable[T](SortableTable[T]):
     """A table whose rows can be marked. ``marked`` holds the keys of the marked rows."""
 
     marked: Set[str] = frozenset()

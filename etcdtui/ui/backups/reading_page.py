@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.procedures.backup.local_backups import ReadProgress
@@ -15,11 +15,10 @@ from etcdtui.ui.rendering.document_rows import render_error
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role
 from etcdtui.ui.widgets.bar import Bar
 
-T = TypeVar("T")
 PROGRESS_INTERVAL = 0.25  # seconds between updates of the progress
 
 
-class BackgroundTask(Generic[T]):
+class BackgroundTask[T]:
     """A call that starts at once in a thread. ``on_finished`` is called on the event loop when it ends."""
 
     def __init__(
@@ -104,7 +103,7 @@ class ReadingPage(BasePage):
         """Show what has been read."""
         raise NotImplementedError
 
-    def start_task(
+    def start_task[T](
         self, call: Callable[[ReadProgress], T], name: str, activity: str = "reading"
     ) -> BackgroundTask[T]:
         task = BackgroundTask(self.app, call, self._handle_task_finished, name=name, activity=activity)

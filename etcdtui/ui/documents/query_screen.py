@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import ClassVar, Generic, TypeVar
+from typing import ClassVar
 
 from textual.binding import Binding, BindingType
 
@@ -14,10 +14,8 @@ from etcdtui.ui.documents.spare_rows import show_members_in_spare_rows
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, muted_line
 
-T = TypeVar("T")
 
-
-class QueryScreen(TextPage, Generic[T]):
+class QueryScreen[T](TextPage):
     """A page that shows the result of a blocking query. Subclasses provide the query, title and text."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("r", "reload", "Refresh", show=True), keys.COPY]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from rich.cells import cell_len
 from textual import events
@@ -15,14 +15,13 @@ from textual.screen import ModalScreen
 from etcdtui.ui.rendering.styled_text import Paragraph
 from etcdtui.ui.widgets.text_view import TextView
 
-Answer = TypeVar("Answer")
 MAX_HEIGHT_PERCENT = 92  # of the screen; must match max-height in dialogs.tcss
 MIN_PADDED_ROWS = 20  # on a lower screen, a dialog has no padding and may take the whole height
 PADDING_LINES = 2
 TITLE_MARGIN_COLUMNS = 6  # the corners, and a line and a space on each side
 
 
-class DialogScreen(ModalScreen[Answer]):
+class DialogScreen[Answer](ModalScreen[Answer]):
     """Base class of dialogs. Text that is too long scrolls, whichever button or field has the focus."""
 
     CSS_PATH: ClassVar[Any] = "../styles/dialogs.tcss"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from textual import getters
 
 from etcdtui.ui.base import BaseApp
@@ -11,10 +9,9 @@ from etcdtui.ui.widgets.dialog import Dialog, DialogScreen
 from etcdtui.ui.widgets.size_warning import is_below_minimum_size, update_size_warning
 
 DEBOUNCE_SECONDS = 0.4
-Answer = TypeVar("Answer")
 
 
-class DebouncedDialog(DialogScreen[Answer]):
+class DebouncedDialog[Answer](DialogScreen[Answer]):
     """Base class of dialogs that can pop up unprompted, or whose answer has consequences."""
 
     app = getters.app(BaseApp)

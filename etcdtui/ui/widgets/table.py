@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 from rich.cells import cell_len
 from textual import events
@@ -24,7 +24,6 @@ from etcdtui.ui.textual_private import refresh_scrollbars
 from etcdtui.ui.widgets.column_fit import COLUMN_GAP, OPTIONAL_DROP_RANK, ColumnLimits, fit_columns
 from etcdtui.ui.widgets.cursor_view import CursorView
 
-T = TypeVar("T")
 FooterBuilder = Callable[[int, int], list[Line]]
 """Builds the fixed lines below the rows, given the width and the maximum number of lines."""
 CURSOR_WIDTH = 2  # cells for the cursor symbol and a gap
@@ -33,7 +32,7 @@ MAX_MEASURED_ROWS = 200  # rows used to determine column widths
 
 
 @dataclass(frozen=True, slots=True)
-class Column(Generic[T]):
+class Column[T]:
     """A column of a table.
 
     A column with ``drop_rank`` 0 is always shown. Of the others, the highest rank is dropped first.
@@ -50,7 +49,7 @@ class Column(Generic[T]):
     render_cell: Callable[[Span, int], Line] | None = None  # fits a cell to a width in its own way
 
 
-class SortableTable(CursorView, Generic[T]):
+class SortableTable[T](CursorView):
     """Rows of ``T``. Subclasses define the columns and the row key."""
 
     ALLOW_SELECT = False

@@ -181,7 +181,7 @@ def _print_table(
         (output_directory / f"{case.name}.json").write_text(completed.stdout)
         try:
             diagnoses = json.loads(completed.stdout)["diagnoses"]
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             diagnoses = []
         verdict = score_diagnoses(case.fault, member, culprits, diagnoses)
         met, diagnosis = verdict.is_correct and seconds <= MAX_DIAGNOSIS_SECONDS, verdict.diagnosis

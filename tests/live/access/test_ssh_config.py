@@ -54,7 +54,7 @@ def try_both_clients(file: Path, host: str = "m1") -> tuple[bool, bool]:
     )
     try:
         return openssh_ok, runner.run(("true",), timeout=WAIT_TIMEOUT).ok
-    except (AuthFailed, HostKeyUnknown, HostKeyChanged):
+    except AuthFailed, HostKeyUnknown, HostKeyChanged:
         return openssh_ok, False
     finally:
         runner.close()

@@ -134,7 +134,7 @@ def test_every_module_of_etcdtui_and_its_extras_can_be_imported(bastion):
 
 def test_python_settings_of_the_user_are_ignored(bastion):
     bastion.write_file("own/argparse.py", "raise SystemExit(99)")
-    bastion.write_file(f"{HOME}/.local/lib/python3.11/site-packages/own.pth", "import os; os._exit(98)")
+    bastion.write_file(f"{HOME}/.local/lib/python3.15/site-packages/own.pth", "import os; os._exit(98)")
     result = bastion.run(
         "/bin/sh", "-c", "cd /own && etcdtui --version", PYTHONPATH="/own", PYTHONHOME="/own"
     )

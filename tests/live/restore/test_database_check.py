@@ -44,7 +44,7 @@ class Host:
     def accepts(self, data):
         try:
             return self.check(data).has_digest
-        except (DamagedDatabase, CheckNotRun):
+        except DamagedDatabase, CheckNotRun:
             return False
 
     def verify_fully(self, data):

@@ -135,7 +135,7 @@ def _is_harmless_and_useful(snapshot, step, full_view):
     if key not in snapshot.references:
         try:
             snapshot.references[key] = bool(_judge_step(snapshot, step, full_view))
-        except (Violation, EtcdError):
+        except Violation, EtcdError:
             snapshot.references[key] = False
     return snapshot.references[key]
 

@@ -137,7 +137,7 @@ def _list_invalid_values(host: Document) -> Iterator[str]:
             yield "inspection has to be disabled for HardwareDetailsAnnotation"
         try:
             _prune(json.loads(details), _HARDWARE, "", strict=True)
-        except (ValueError, LabApiError):
+        except ValueError, LabApiError:
             yield "error decoding hardware details annotation"
 
 

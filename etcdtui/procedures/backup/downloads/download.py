@@ -69,7 +69,7 @@ class DownloadRecord:
             raw = path.read_bytes()
         try:
             return cls(**json.loads(raw))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return None
 
 

@@ -167,7 +167,7 @@ def _fetch_packed_copy(
             ):
                 copy_backup_file(source / resources_name, directory / resources_name)
                 copy_backup_file(snapshot, directory / snapshot_name)
-        except (DamagedDatabase, NotAllowed):
+        except DamagedDatabase, NotAllowed:
             shutil.rmtree(directory, ignore_errors=True)
             raise
         shutil.rmtree(downloads, ignore_errors=True)

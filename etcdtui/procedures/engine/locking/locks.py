@@ -12,7 +12,6 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import get_current_process
@@ -47,7 +46,6 @@ from etcdtui.remote.lock_guard import GuardedRunner
 from etcdtui.remote.runner import Runner
 from etcdtui.text import join_with_and, sanitize
 
-T = TypeVar("T")
 RELEASE_TIMEOUT = 5.0  # seconds to release the lock on one host
 
 
@@ -328,7 +326,7 @@ class RunLocks:
             full_hosts=frozenset(full_hosts),
         )
 
-    def _ask_hosts(self, request: Callable[[str], T], host_names: Sequence[str]) -> dict[str, Outcome[T]]:
+    def _ask_hosts[T](self, request: Callable[[str], T], host_names: Sequence[str]) -> dict[str, Outcome[T]]:
         """Ask in parallel, so that a failed host delays no other. Each gets one request at a time."""
         runtime = self._session.runtime
 

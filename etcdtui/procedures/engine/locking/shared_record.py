@@ -61,7 +61,7 @@ def unpack_record(data: bytes) -> SharedRecord | None:
     try:
         text = zlib.decompressobj().decompress(data, MAX_UNPACKED_BYTES)
         record = msgspec.json.decode(text, type=SharedRecord)
-    except (zlib.error, msgspec.DecodeError, ValueError, RecursionError):
+    except zlib.error, msgspec.DecodeError, ValueError, RecursionError:
         return None
     return replace(
         record,

@@ -94,7 +94,7 @@ def parse_host_data(lines: Sequence[str], run_seconds: float) -> HostData | None
         )
         now = int(sections["now"][0])
         return HostData(sections["host"][0], now, now - run_seconds, directories)
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return None
 
 

@@ -186,7 +186,7 @@ class HostWatch:
                 stop_etcd(report.guard_runner(node.host, runner), node)
                 data = read_host_data(context, runner, decision, node)
                 record = self._describe(record, data)
-        except (Cancelled, NotAllowed, Unreachable):
+        except Cancelled, NotAllowed, Unreachable:
             raise
         except EtcdTuiError as error:
             return replace(record, problem=error.message)

@@ -6,7 +6,7 @@ import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, replace
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from etcdtui.advice_text import Advice, punctuate
 from etcdtui.errors import NotAllowed, NotFound
@@ -40,8 +40,6 @@ from etcdtui.procedures.restore.surveying.databases import (
     read_moved_databases,
 )
 from etcdtui.text import format_number, join_with_and
-
-T = TypeVar("T")
 
 SOURCE_FACT: Final = "source"  # the position in ``OldData.databases`` of the one that was used
 
@@ -157,7 +155,7 @@ def _follow_move(context: StepContext, file: OldFile) -> OldFile:
     return file if may_be_old else replace(file, path="")
 
 
-def _use_first_intact(
+def _use_first_intact[T](
     report: Reporter, files: Sequence[OldFile], collect: Callable[[OldFile, str], T]
 ) -> tuple[OldFile, T]:
     """Return the first file that exists and is not damaged, and what ``collect`` has made of it."""

@@ -9,7 +9,6 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TypeVar
 
 from etcdtui.errors import NotAllowed, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
@@ -41,7 +40,6 @@ from etcdtui.remote.runner import CommandResult
 from etcdtui.shell import load_script
 from etcdtui.text import format_number
 
-T = TypeVar("T")
 HOST_COPY_TIMEOUT = 900.0  # seconds
 STILL_WRITING_EXIT_CODE = 3  # of copy_database.sh
 
@@ -194,7 +192,7 @@ def check_on_recovery_host(
         ) from error
 
 
-def _download_and_convert(
+def _download_and_convert[T](
     context: StepContext,
     report: Reporter,
     file: OldFile,
