@@ -125,7 +125,7 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
     decisions, first = replacement.members, replacement.members[0]
     releasing = steps.select(_NODE_DELETION | Effect.REMOVES_MEMBER)
     resuming = steps.select(Effect.RESUMES_UPDATE)
-    can_resume = pool_steps.check_update_can_resume(replacement.paused_pools)
+    can_resume = pool_steps.check_update_can_resume(replacement)
     yield Condition("node can reboot", can_resume, resuming, may_recover=True)
     if pool_steps.can_release_update(decisions) and list_deleted_nodes(decisions):
         yield Condition("no update is waiting", pool_steps.check_no_update_waiting(replacement), releasing)

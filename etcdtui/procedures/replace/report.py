@@ -14,7 +14,6 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member
-from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.engine.procedure import (
     BACKUP_IS_NEXT_FACT,
     NEXT_STEPS_FACT,
@@ -30,7 +29,7 @@ from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.machine_checks import OTHER_MACHINE_FACT
 from etcdtui.procedures.replace.steps import pool_steps
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, build_secret_deletion_command
-from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
+from etcdtui.procedures.replace.steps.rejoin_steps import check_successors_vote, list_new_members
 from etcdtui.procedures.replace.steps.stop_etcd import apply_recorded_move
 from etcdtui.text import format_count, join_with_and
 
@@ -60,15 +59,8 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                 ),
             )
         new_members = [row.member for row in list_new_members(decisions[0], context.view())]
-        voter_count = sum(member.started and not member.learner for member in new_members)
-        if voter_count < sum(decision.needs_successor for decision in decisions):  # a wait was skipped
-            if isinstance(context.view().member_list, Unknown):
-                return CheckResult(False, "The member list could not be read. Try again.")
-            return CheckResult(
-                False,
-                "A successor has no vote, so the replacement is not done. Try again once it has, or abandon "
-                f"this run ({format_key(WriteKey.ABANDON)}) and take the cluster's next step.",
-            )
+        if not (successors := check_successors_vote(decisions, context.view())).allowed:
+            return successors
         backup = get_hint_style().format_instruction(WriteKey.BACKUP, "take a new one", read_only=False)
         result = CheckResult(
             True,

@@ -40,6 +40,7 @@ from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
 from etcdtui.procedures.replace.outage import list_deleted_nodes, list_remaining_voters
 from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, make_single_write
+from etcdtui.procedures.replace.steps.rejoin_steps import check_successors_vote
 from etcdtui.procedures.states import GateKind
 
 MASTER_POOL = "master"
@@ -164,6 +165,8 @@ def _check_must_stay_paused(context: StepContext, name: str, replacement: Replac
         return CheckResult(True, "the cluster has no such pool.")
     if not (pool.pause_mark or context.get_step_history(_make_key("pause", name)).has_started):
         return CheckResult(True, "this run has not paused it.")
+    if not check_successors_vote(replacement.members, context.view()).allowed:
+        return CheckResult(False, "The run stays open, and must come back to this step.")
     health = assess_cluster(context.view()).health
     is_missing = bool(health.expected_members) or 0 < health.quorum.voters < USUAL_NODE_COUNT
     is_at_risk = pool.updating or _lacks_spare_vote(context.view(), replacement)
@@ -184,8 +187,10 @@ def _can_node_reboot(view: ClusterView) -> bool:
 
 
 @deferred
-def check_update_can_resume(context: StepContext, names: Sequence[str]) -> CheckResult:
-    pools = (_fetch_pool(context, name) for name in names)
+def check_update_can_resume(context: StepContext, replacement: Replacement) -> CheckResult:
+    if not (successors := check_successors_vote(replacement.members, context.view())).allowed:
+        return successors
+    pools = (_fetch_pool(context, name) for name in replacement.paused_pools)
     if not any(pool and pool.updating for pool in pools) or _can_node_reboot(context.view()):
         return CheckResult(True, "No update can cost the quorum.")
     message = "The update must stay paused until all members are healthy. Diagnose them, then try again."

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from functools import partial
 
 from etcdtui.advice_text import Advice, ShellCommand
@@ -62,6 +62,21 @@ def list_new_members(decision: ReplaceDecision, view: ClusterView) -> list[Membe
     # The earlier replacements are voters by now, so they sort first.
     voters_first = sorted(rows, key=lambda row: not row.is_voting or row.member.learner)
     return voters_first[len(decision.replaced_earlier) :]
+
+
+def check_successors_vote(decisions: Sequence[ReplaceDecision], view: ClusterView) -> CheckResult:
+    """This can fail at the end of a run only if a wait was skipped."""
+    members = (row.member for row in list_new_members(decisions[0], view))
+    voter_count = sum(member.started and not member.learner for member in members)
+    if voter_count >= sum(decision.needs_successor for decision in decisions):
+        return CheckResult(True, "Every successor has a vote.")
+    if isinstance(view.member_list, Unknown):
+        return CheckResult(False, "The member list could not be read. Try again.")
+    return CheckResult(
+        False,
+        "A successor has no vote, so the replacement is not done. Try again once it has, or abandon "
+        f"this run ({format_key(WriteKey.ABANDON)}) and take the cluster's next step.",
+    )
 
 
 def watch_new_member(decision: ReplaceDecision, goal: Goal) -> Goal:
