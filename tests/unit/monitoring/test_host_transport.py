@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import threading
 from collections.abc import Callable, Sequence
 from types import SimpleNamespace
@@ -252,6 +253,7 @@ def test_no_connection_is_opened_after_close():
         api.get()
 
 
+@pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
 @pytest.mark.parametrize(("line", "uses_ssh"), [("", False), ("Host 127.0.*\n  ProxyJump bastion\n", True)])
 def test_loopback_address_from_the_api_uses_ssh_only_if_ssh_config_redirects_it(tmp_path, line, uses_ssh):
     """SSH to a loopback address that the API gave reaches this machine, unless ssh_config leads elsewhere."""
