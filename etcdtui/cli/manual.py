@@ -40,8 +40,6 @@ def _run_help_command(options: argparse.Namespace) -> int:
     query = " ".join(options.topic).strip()
     text = _format_topic(query) if query else _format_table_of_contents()
     os.environ.pop("MANPAGER", None)  # it expects the output of man, and would win over PAGER
-    # less needs -R for styles. With FX, it exits if the text fits on the screen, and leaves the text there.
-    os.environ["LESS"] = f"-R {os.environ.get('LESS', '-FX')}"
     try:
         pydoc.pager(text.rstrip() + "\n")
         sys.stdout.flush()

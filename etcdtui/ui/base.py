@@ -18,7 +18,7 @@ from textual.widgets import Input
 from etcdtui.errors import EtcdTuiError
 from etcdtui.ui import keys
 from etcdtui.ui.read_only import Restriction
-from etcdtui.ui.textual_private import QuietApp, count_toast_rows
+from etcdtui.ui.textual_private import QuietApp, SteadyScreen, count_toast_rows
 
 if TYPE_CHECKING:
     from etcdtui.procedures.engine.events import UserAnswer
@@ -133,7 +133,7 @@ class BaseApp(QuietApp):
         self.return_to_screen(self.screen_stack[0])
 
 
-class BaseScreen(Screen[None]):
+class BaseScreen(SteadyScreen[None]):
     """A screen that fills the terminal. Notices take ``notice_rows`` of it, above the footer."""
 
     BINDINGS: ClassVar[list[BindingType]] = [*keys.GLOBAL]

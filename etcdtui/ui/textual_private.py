@@ -7,7 +7,7 @@ from typing import Any, TextIO
 
 from rich.style import Style
 from textual.app import App
-from textual.geometry import Region
+from textual.geometry import Region, Size
 from textual.screen import Screen
 from textual.scroll_view import ScrollView
 from textual.strip import Strip
@@ -55,6 +55,16 @@ class QuietApp(App[None]):
         timer = super().set_timer(delay, callback, name=name, pause=pause)
         timer._skip = False
         return timer
+
+
+class SteadyScreen[Result](Screen[Result]):
+    """A screen that is always laid out for the terminal's present size.
+
+    Textual answers a resize with another of the same size, so two of different sizes would alternate forever.
+    """
+
+    def _screen_resized(self, size: Size) -> None:
+        super()._screen_resized(self.app.size)
 
 
 class _AcyclicStrip(Strip):

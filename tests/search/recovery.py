@@ -169,7 +169,7 @@ def abandon_run(world, run):
         if not operations.can_resume(run.procedure.id):
             return
         try:
-            operations.abandon(operations.get_interruption(run.procedure.id), "It cannot go on.")
+            world.abandon(operations.get_interruption(run.procedure.id), "It cannot go on.")
         except NotAllowed as refusal:
             world.log(f"refused: {refusal}")
             Attendant(world, run).attend(resumes=True)

@@ -70,8 +70,8 @@ class Referee:
         if run.is_restore and step_key == step_keys.SCRIPT:
             self.returns.note_script(run)
 
-    def note_takeover(self, run, program):
-        """The new owner can make a change before any step of its own, by abandoning the run."""
+    def note_abandoning(self, run, program):
+        """That can make a change outside any step, also after another run's steps or a takeover."""
         self._steps.append((self._cluster.scheduler.elapsed, run, "", program))
 
     def note_deletion(self):

@@ -267,6 +267,8 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "learner on the host that is to be powered off": "replace-half-api,4.19,3,api,resume,23014254,"
+    "backups=on-host,saved=outdated,no-member,member-added-again:3:power-off:before:paused:0",
     "pause of a run that is resumed once its successor votes": "replace-crashing,4.16,3,api,undo,5206,"
     "backups=local,saved=outdated,leaves=declines,at=83,later=filling-disk,returns=colleague,skips,"
     "misleading-names,static-addresses,open-rollout",

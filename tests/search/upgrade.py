@@ -114,7 +114,7 @@ def _end_run(world, user):
 
     if step.kind is NextStepKind.UNDO and user != "keeper" and _undo(world, run.procedure.id):
         return "undone"
-    operations.abandon(interruption, "It cannot be resumed.")
+    world.abandon(interruption, "It cannot be resumed.")
     world.log("abandoned")
     world.etcdtui.wait(30)
     if run.procedure.kind in RESTORE_KINDS and step.kind is NextStepKind.UNDO and user != "keeper":

@@ -174,6 +174,11 @@ class World:
         voters = (self.cluster.state or self.cluster.last_agreed_state).voters
         return sum(voter.id != decision.target.id for voter in voters) >= self.size
 
+    def abandon(self, interruption, reason):
+        """Raises EtcdTuiError."""
+        self.referee.note_abandoning(self.runs[interruption.id], self.etcdtui)
+        self.etcdtui.operations.abandon(interruption, reason)
+
     def read(self, text):
         self.knows_address_claims |= statements.mentions_address_claims(text)
 

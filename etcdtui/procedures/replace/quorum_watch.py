@@ -6,7 +6,7 @@ The run may be at any step or question by then, which is why this is a watch.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.etcd.commands import make_member_promote_command
@@ -15,9 +15,10 @@ from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import StepContext, Watch, WatchReporter
-from etcdtui.procedures.replace.checks import check_same_cluster
+from etcdtui.procedures.engine.procedure import Step, StepContext, Watch, WatchReporter
+from etcdtui.procedures.replace.checks import check_not_rejoined, check_same_cluster
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
 from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
 from etcdtui.remote.etcdctl_client import EtcdctlClient
@@ -32,11 +33,12 @@ _OUTAGE_NOTE = (
 )
 
 
-def make_quorum_watch(replacement: Replacement) -> Watch | None:
+def make_quorum_watch(replacement: Replacement, steps: Sequence[Step]) -> Watch | None:
     first = replacement.members[0]
     if not first.platform.operator:
         return None
-    watch = _QuorumWatch(first, expects_outage=replacement.outage is not None)
+    power_off_keys = tuple(step.key for step in steps if Effect.POWERS_OFF_HOST in step.effects)
+    watch = _QuorumWatch(first, power_off_keys, expects_outage=replacement.outage is not None)
     return Watch(("quorum",), lambda _: replace(watch).poll, _describe, _list_changes, lambda _: ())
 
 
@@ -56,6 +58,7 @@ def _find_ready_learner(decision: ReplaceDecision, view: ClusterView) -> Member 
 @dataclass(slots=True)
 class _QuorumWatch:
     decision: ReplaceDecision
+    power_off_keys: tuple[str, ...]
     expects_outage: bool
     learner: Member | None = None  # at the last poll
 
@@ -67,7 +70,7 @@ class _QuorumWatch:
             is_down = assess_cluster(context.view()).health.level is HealthLevel.NO_QUORUM
             report.record(_OUTAGE, {"is_down": is_down})
         previous, self.learner = self.learner, _find_ready_learner(self.decision, context.view())
-        if self.learner is None:
+        if self.learner is None or self._has_old_host_rejoined(context):
             return POLL_INTERVAL
         if self.learner != previous or not check_same_cluster(self.decision)(context).allowed:
             return OPERATOR_SECONDS
@@ -79,6 +82,11 @@ class _QuorumWatch:
         )
         report.record(self.learner.hex_id, {"name": label, "is_promoted": True})
         return POLL_INTERVAL
+
+    def _has_old_host_rejoined(self, context: StepContext) -> bool:
+        """Its member is no successor. The operator leaves it a learner because its Machine is gone."""
+        is_given_up = all(context.get_step_history(key).is_settled for key in self.power_off_keys)
+        return not is_given_up and not check_not_rejoined(self.decision, context.view()).allowed
 
 
 def _list_changes(history: RunHistory) -> Iterator[StepChange]:

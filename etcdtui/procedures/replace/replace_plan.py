@@ -495,7 +495,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         reasons,
         outage=decision.outage,
         conditions=make_conditions(decision, steps),
-        watch=make_quorum_watch(decision),
+        watch=make_quorum_watch(decision, steps),
         release_pauses=partial(pool_steps.release_pools, decision, steps),
         retired_hosts=tuple(
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE

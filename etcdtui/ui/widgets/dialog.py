@@ -13,6 +13,7 @@ from textual.containers import Vertical
 from textual.screen import ModalScreen
 
 from etcdtui.ui.rendering.styled_text import Paragraph
+from etcdtui.ui.textual_private import SteadyScreen
 from etcdtui.ui.widgets.text_view import TextView
 
 MAX_HEIGHT_PERCENT = 92  # of the screen; must match max-height in dialogs.tcss
@@ -21,7 +22,7 @@ PADDING_LINES = 2
 TITLE_MARGIN_COLUMNS = 6  # the corners, and a line and a space on each side
 
 
-class DialogScreen[Answer](ModalScreen[Answer]):
+class DialogScreen[Answer](SteadyScreen[Answer], ModalScreen[Answer]):
     """Base class of dialogs. Text that is too long scrolls, whichever button or field has the focus."""
 
     CSS_PATH: ClassVar[Any] = "../styles/dialogs.tcss"

@@ -46,7 +46,6 @@ class OpenRun:
         self.run = world.runs[procedure.id] = copy.copy(taken)
         self.run.procedure, self.run.ending = procedure, None
         self.run.own_run_ids = {*self._former_run.own_run_ids, procedure.id}
-        world.referee.note_takeover(self.run, world.etcdtui)
 
     def note_resume(self):
         world, run = self._world, self.run

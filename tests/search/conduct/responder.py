@@ -124,7 +124,7 @@ class Responder:
             if interruption is None:
                 world.log("there is no run to resume")
             elif interruption.should_close and world.is_finished_by_hand:
-                world.etcdtui.operations.abandon(interruption, "It is no longer needed.")
+                world.abandon(interruption, "It is no longer needed.")
                 world.log("closed: the run is no longer needed")
                 world.cluster.advance(10)
             elif interruption.should_undo:
