@@ -267,6 +267,9 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "deleted machine takes its node before the guard holds": "replace-half-set,4.22,3,ssh,undo,23014644,"
+    "login=none,backups=on-host,saved=outdated,faults=lasting,fault-disk-full:3:0:planning:running:0,no"
+    "thing:0:287:wait:away:20",
     "learner on the host that is to be powered off": "replace-half-api,4.19,3,api,resume,23014254,"
     "backups=on-host,saved=outdated,no-member,member-added-again:3:power-off:before:paused:0",
     "pause of a run that is resumed once its successor votes": "replace-crashing,4.16,3,api,undo,5206,"

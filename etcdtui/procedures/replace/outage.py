@@ -10,8 +10,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.operators.pool_updates import list_updating_voters
+from etcdtui.model.cluster.operators.quorum_guard import is_guard_blocking
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.planning.outage import REBOOT_OUTAGE_SECONDS, RESTART_OUTAGE_SECONDS, Outage
@@ -114,7 +116,7 @@ def forecast_deletion(
         reason = "This release has no quorum guard."
     elif first.platform.guard or (operator.quorum_guard_off and not first.platform.keeps_guard):
         reason = "The quorum guard is off."
-    elif is_guard_doubted:
+    elif is_guard_doubted or (not first.has_member and _is_node_leaving_unguarded(view, others)):
         reason = "The operator does not report that its quorum guard holds."
     else:
         return None
@@ -125,6 +127,14 @@ def forecast_deletion(
     if first.needs_successor and others and first.platform.rebuild is not MachineReplacement.MACHINE_SET:
         cause += ", unless a host with another name registers first"
     return Forecast(_estimate_restarts(len(voters)), f"{cause}.")
+
+
+def _is_node_leaving_unguarded(view: ClusterView, names: Sequence[str]) -> bool:
+    """A plan cannot wait for the guard if a Machine that somebody has deleted is taking the Node with it."""
+    assessment = assess_cluster(view)
+    is_leaving = any(node.name in names and node.is_being_deleted for node in assessment.nodes)
+    is_held = is_guard_blocking(view.platform.seen_etcd_operator, assessment.health)
+    return is_leaving and is_rollout_due(view) is True and not is_held
 
 
 def should_keep_node(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> bool:
