@@ -22,7 +22,7 @@ PADDING_LINES = 2
 TITLE_MARGIN_COLUMNS = 6  # the corners, and a line and a space on each side
 
 
-class DialogScreen[Answer](SteadyScreen[Answer], ModalScreen[Answer]):
+class DialogScreen[Answer](ModalScreen[Answer], SteadyScreen[Answer]):
     """Base class of dialogs. Text that is too long scrolls, whichever button or field has the focus."""
 
     CSS_PATH: ClassVar[Any] = "../styles/dialogs.tcss"
