@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import atexit
 import os
 import signal
+import sys
+from contextlib import suppress
 
 # After a frame, Textual waits one to two periods before it draws again, which is up to 33 ms by default.
 MAX_FRAMES_PER_SECOND = 240
@@ -12,6 +15,8 @@ MAX_FRAMES_PER_SECOND = 240
 def start() -> int:
     """Run the command line and return the exit code."""
     os.environ.setdefault("TEXTUAL_FPS", str(MAX_FRAMES_PER_SECOND))  # read when Textual is imported
+    exit_codes: list[int] = []
+    atexit.register(_exit_at_once, exit_codes)  # first, so that it runs after the libraries' handlers
     # Otherwise Ctrl-C during an import would print a traceback.
     has_default_handler = signal.getsignal(signal.SIGINT) is signal.default_int_handler
     if has_default_handler:
@@ -20,7 +25,17 @@ def start() -> int:
 
     if has_default_handler:
         signal.signal(signal.SIGINT, signal.default_int_handler)
-    return main()
+    exit_codes.append(main())
+    return exit_codes[0]
+
+
+def _exit_at_once(exit_codes: list[int]) -> None:
+    """Skip Python's own teardown. It freezes the polling threads, and hangs if one of them is importing."""
+    if exit_codes:
+        for stream in (sys.stdout, sys.stderr):
+            with suppress(OSError, ValueError):
+                stream.flush()
+        os._exit(exit_codes[0])
 
 
 if __name__ == "__main__":

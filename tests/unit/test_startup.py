@@ -82,6 +82,26 @@ def test_ctrl_c_during_startup_prints_no_traceback(handler, code, expected):
     assert completed.stdout.startswith(expected) and bool(completed.stdout) is bool(expected)
 
 
+def test_command_exits_while_a_thread_holds_the_import_lock_and_runs_the_exit_handlers():
+    program = """
+import _imp, atexit, importlib, threading, time
+from etcdtui.__main__ import start
+from etcdtui.cli import main
+def run():
+    atexit.register(print, "cleaned up")
+    main.lock = importlib._bootstrap._get_module_lock("half imported")  # freeing it takes the import lock
+    is_held = threading.Event()
+    hold = lambda: (_imp.acquire_lock(), is_held.set(), time.sleep(999))
+    threading.Thread(target=hold, daemon=True).start()
+    return 3 * is_held.wait()
+main.main = run
+raise SystemExit(start())
+"""
+    argv = [sys.executable, "-c", program]
+    completed = subprocess.run(argv, capture_output=True, text=True, timeout=WAIT_TIMEOUT, check=False)
+    assert (completed.returncode, completed.stdout) == (3, "cleaned up\n")
+
+
 def test_configuration_is_checked_before_heavy_libraries_are_imported(tmp_path):
     config = tmp_path / "clusters.toml"
     config.write_text('[clusters.prod]\nhosts = [{ address = "local" }]\n')
