@@ -267,6 +267,9 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "backup on a host that lacks a static pod": "undo-survivor,4.16,3,ssh,undo,23015364,login=none,"
+    "saved=outdated,leaves=killed,at=978,hours=72,later=nospace,returns=colleague,lagging,learner,"
+    "chooses-host,hosts-return,slow-link",
     "deleted machine takes its node before the guard holds": "replace-half-set,4.22,3,ssh,undo,23014644,"
     "login=none,backups=on-host,saved=outdated,faults=lasting,fault-disk-full:3:0:planning:running:0,no"
     "thing:0:287:wait:away:20",

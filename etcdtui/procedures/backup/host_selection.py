@@ -22,7 +22,7 @@ from etcdtui.model.cluster.health import (
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.operators.open_items import format_redeployment_command
+from etcdtui.model.cluster.operators.open_items import format_redeployment_command, list_hosts_without_pod
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, DiskSpace, HostFacts
 from etcdtui.model.cluster.storage.disk_forecast import MIN_FREE_FRACTION
 from etcdtui.model.cluster.topology import find_external_manager
@@ -330,6 +330,8 @@ def assess_host(
     if isinstance(disk, UnsuitableHost):
         return disk
     instability = _describe_instability(view, health, offset or 0.0)
+    if any(host.name in list_hosts_without_pod(view, pod) for pod in CONTROL_PLANE_OPERATORS):
+        instability = "it lacks a static pod whose files cluster-backup.sh saves"
     is_slow = is_slow_or_overloaded(view, health)
     return BackupCandidate(host, health, disk, instability, facts.is_arbiter, is_slow)
 
