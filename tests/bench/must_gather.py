@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import random
-import subprocess
-import sys
 import tarfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 
+from tests.bench.extract import measure_command
 from tests.bench.report import Result, format_milliseconds, median
 from tests.support.logs.sample_lines import add_runtime_time, generate_busy_log
 from tests.support.must_gather import NAMES, NOW, ROOT, MustGather, add_to_archive
@@ -23,15 +21,17 @@ MAX_MEMORY_MB = 300
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     large_count, rounds = (FILE_COUNT // 10, 1) if quick else (FILE_COUNT, 5)
     large, small = (_pack(directory / f"{count}.tar.gz", count) for count in (large_count, large_count // 10))
-    status = [sys.executable, "-m", "etcdtui", "status", "--from"]
-    commands = {"large": [*status, large], "small": [*status, small]}
-    runs = [{name: _run(argv) for name, argv in commands.items()} for _ in range(rounds)]
-    times = {name: [run[name][0] for run in runs] for name in commands}
+    paths = {"large": str(large), "small": str(small)}
+    runs = [
+        {name: measure_command("status", "--from", path) for name, path in paths.items()}
+        for _ in range(rounds)
+    ]
+    times = {name: [run[name].seconds for run in runs] for name in paths}
     raw = [format_milliseconds(name, seconds) for name, seconds in times.items()]
     name = f"status --from, {large_count:,} files, {large.stat().st_size / 1e6:.0f} MB packed"
     ratio = median(times["large"]) / median(times["small"])
     yield Result.from_ratio(name, ratio, "a tenth of the files", 10, raw)
-    peak = max(run["large"][1] for run in runs)
+    peak = max(run["large"].megabytes for run in runs)
     yield Result("its memory", f"{peak:.0f} MB", f"< {MAX_MEMORY_MB} MB", peak < MAX_MEMORY_MB)
 
 
@@ -50,11 +50,3 @@ def _pack(path: Path, file_count: int) -> Path:
         for name, content in gather.render().items():
             add_to_archive(archive, f"{ROOT}/{name}", content.encode())
     return path
-
-
-def _run(argv: Sequence[object]) -> tuple[float, float]:
-    """Return the CPU seconds that the command takes, and its peak memory in MB."""
-    with subprocess.Popen(list(map(str, argv)), stdout=subprocess.DEVNULL) as process:
-        _, status, usage = os.wait4(process.pid, 0)
-    assert os.waitstatus_to_exitcode(status) == 0, argv
-    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1000

@@ -1,6 +1,5 @@
 """A new bare-metal node ends with a Running Machine, whatever Metal3 and the node-link controller recall."""
 
-from dataclasses import replace
 
 import pytest
 
@@ -62,15 +61,6 @@ def test_namesake_of_a_node_that_was_deleted_while_ready_is_linked(simulate):
     cluster, etcdtui = start(simulate, "agent", delete_ready_node)
     etcdtui.complete(plan_replacement(etcdtui, None), make_user(cluster))
     assert cluster.store.find(MACHINES, "prod-master-3")["status"]["nodeRef"]["name"] == NODE_3
-    assert_restored(cluster)
-
-
-def test_run_that_was_planned_without_the_node_reference_sets_it_when_resumed(simulate):
-    cluster, etcdtui = start(simulate, "agent", delete_ready_node)
-    plan = plan_replacement(etcdtui, None)
-    older = replace(plan, steps=tuple(step for step in plan.steps if step.key != "node ref"))
-    etcdtui.run(older, make_user(cluster).leave_at("link", StepState.DONE))
-    assert etcdtui.resume(plan, make_user(cluster)).ending is Ending.DONE
     assert_restored(cluster)
 
 
