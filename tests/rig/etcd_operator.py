@@ -27,10 +27,11 @@ from etcdtui.lab.operators.secrets import CertificateSecrets
 from etcdtui.lab.timing import LabDelays
 from tests.rig.layout import API, NODES, PLAN
 from tests.rig.nodes import REVISION, install_etcd_resources, write_etcd_pod
-from tests.rig.openshift import RESOURCE, get_pool, request_json, try_request
+from tests.rig.openshift import RESOURCE, RefusedByLearner, get_pool, request_json, try_request
 from tests.support.waiting import poll_until
 
 STEP_INTERVAL_SECONDS = 1.0
+READ_RETRIES = 5
 STEADY_RENEWALS = 5  # of the Lease; together longer than any of the delays
 DELAYS = replace(LabDelays(), install=1.0, settle=3.0, report=3.0, renew=3.0, sign=0.5)
 CLUSTER_OPERATORS = "clusteroperators"
@@ -45,6 +46,10 @@ COLLECTIONS = {
 
 
 def request_api(path, body=None, method=None):
+    """The real operator reads its caches. Here, every other request may reach a learner, which refuses it."""
+    for _ in range(READ_RETRIES if body is None and method is None else 0):
+        with suppress(RefusedByLearner):
+            return request_json(f"{API}{path}", keeps_connection=True)
     return request_json(f"{API}{path}", body, method, keeps_connection=True)
 
 

@@ -86,6 +86,10 @@ def get_pool(*, keeps_connection):
     )
 
 
+class RefusedByLearner(OSError):
+    """The rig's API servers have the address of every member, and not only those of the voters."""
+
+
 def request_json(url, body=None, method=None, *, keeps_connection=False):
     """JSON from etcd or the API; None if there is no such object. Raises OSError.
 
@@ -99,7 +103,8 @@ def request_json(url, body=None, method=None, *, keeps_connection=False):
     if answer.status == 404:
         return None
     if answer.status >= 300:
-        raise OSError(f"{url}: HTTP {answer.status}")
+        error_type = RefusedByLearner if b"not supported for learner" in answer.data else OSError
+        raise error_type(f"{url}: HTTP {answer.status}")
     return answer.json()
 
 
