@@ -265,7 +265,8 @@ def _sort_hosts(
             failed.append(machine)
     for name, own_machines in machines_by_name.items():
         node = nodes_by_name.get(name)
-        is_up = node is not None and (node.ready or (name != member_name and _is_joining(node, plane.now)))
+        is_joining = node is not None and name != member_name and _is_joining(node, own_machines, plane.now)
+        is_up = is_joining or (node is not None and node.ready)
         # The Machine of a node that has failed may never have been linked, and then still seems to start.
         oldest_start = plane.now - NEW_OBJECT_SECONDS if node or name == member_name else 0.0
         usable = [
@@ -301,5 +302,8 @@ def _pair_unlinked_objects(live: list[HostObjects], name: str, has_member: bool)
     return [HostObjects(node.name, node, machine), *(host for host in live if host not in nodes + machines)]
 
 
-def _is_joining(node: NodeFacts, now: float) -> bool:
+def _is_joining(node: NodeFacts, machines: Sequence[Machine], now: float) -> bool:
+    """A Node that is older than the Machine being installed is a former host's, and never becomes Ready."""
+    if any(machine.is_starting and machine.created_at > (node.changed_at or 0.0) for machine in machines):
+        return False
     return not node.is_kubelet_silent and now - (node.changed_at or 0.0) < NEW_OBJECT_SECONDS
