@@ -491,6 +491,11 @@ def _disable_guard(world):
     world.has_foreign_override = True
 
 
+def _update_despite_pause(world):
+    world.cluster.start_pool_update()
+    world.cluster.set_pool_paused(paused=False)
+
+
 def _force_rollout(world):
     """A colleague gets a revision past the quorum guard, and turns that on again."""
     cluster = world.cluster
@@ -630,6 +635,7 @@ EVENTS = {
     "unused-secrets-deleted": _bare_metal(mishaps.delete_unused_secrets, weight=0, is_possible=_can_write),
     "rollout-forced": Event(_force_rollout, weight=0, is_possible=_can_write),
     "pool-updates": Event(lambda world: world.cluster.start_pool_update(), weight=0, is_possible=_can_write),
+    "pool-resumed": Event(_update_despite_pause, weight=0, is_possible=_can_write),
     "promotion-delayed": Event(
         lambda world: _set_fault(world.cluster.operators, "is_promotion_delayed", True), weight=0
     ),

@@ -103,7 +103,7 @@ _REPLACEMENT = (
     _scene("no unplanned erasure", "exchange-metal-new", _at("machine-old", "api-refused")),
     _scene("node is unused", "replace-machine", _at("old-node", "member-added-again", 3, presence="running")),
     _scene("no outage", "replace-bare-host", _at("remove", "rollout-forced")),
-    _scene("no update is waiting", "replace-machine", _at("remove", "pool-updates")),
+    _scene("no update is waiting", "replace-machine", _at("remove", "pool-resumed")),
     _scene(
         "node can reboot", "replace-machine", Trait.DIED_IN_UPDATE, _at("resume-pool", "member-crashes", 2)
     ),

@@ -1,6 +1,5 @@
 """A new bare-metal node ends with a Running Machine, whatever Metal3 and the node-link controller recall."""
 
-
 import pytest
 
 from etcdtui.errors import Forbidden
