@@ -25,7 +25,10 @@ def start() -> int:
 
     if has_default_handler:
         signal.signal(signal.SIGINT, signal.default_int_handler)
-    exit_codes.append(main())
+    try:
+        exit_codes.append(main())
+    except SystemExit as request:  # from argparse, or from a signal's handler while threads are polling
+        exit_codes.append(int(request.code or 0))
     return exit_codes[0]
 
 

@@ -271,8 +271,8 @@ SLOW_FOUND_BUGS = {
     "saved=outdated,leaves=killed,at=978,hours=72,later=nospace,returns=colleague,lagging,learner,"
     "chooses-host,hosts-return,slow-link",
     "deleted machine takes its node before the guard holds": "replace-half-set,4.22,3,ssh,undo,23014644,"
-    "login=none,backups=on-host,saved=outdated,faults=lasting,fault-disk-full:3:0:planning:running:0,no"
-    "thing:0:287:wait:away:20",
+    "login=none,backups=on-host,saved=outdated,faults=lasting,fault-disk-full:3:0:planning:running:0,"
+    "nothing:0:287:wait:away:20",
     "learner on the host that is to be powered off": "replace-half-api,4.19,3,api,resume,23014254,"
     "backups=on-host,saved=outdated,no-member,member-added-again:3:power-off:before:paused:0",
     "pause of a run that is resumed once its successor votes": "replace-crashing,4.16,3,api,undo,5206,"

@@ -82,8 +82,9 @@ def test_ctrl_c_during_startup_prints_no_traceback(handler, code, expected):
     assert completed.stdout.startswith(expected) and bool(completed.stdout) is bool(expected)
 
 
-def test_command_exits_while_a_thread_holds_the_import_lock_and_runs_the_exit_handlers():
-    program = """
+@pytest.mark.parametrize("ending", ["return 3", "raise SystemExit(3)"])
+def test_command_exits_while_a_thread_holds_the_import_lock_and_runs_the_exit_handlers(ending):
+    program = f"""
 import _imp, atexit, importlib, threading, time
 from etcdtui.__main__ import start
 from etcdtui.cli import main
@@ -93,7 +94,8 @@ def run():
     is_held = threading.Event()
     hold = lambda: (_imp.acquire_lock(), is_held.set(), time.sleep(999))
     threading.Thread(target=hold, daemon=True).start()
-    return 3 * is_held.wait()
+    is_held.wait()
+    {ending}
 main.main = run
 raise SystemExit(start())
 """

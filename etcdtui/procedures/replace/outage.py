@@ -134,7 +134,7 @@ def _is_node_leaving_unguarded(view: ClusterView, names: Sequence[str]) -> bool:
     assessment = assess_cluster(view)
     is_leaving = any(node.name in names and node.is_being_deleted for node in assessment.nodes)
     is_held = is_guard_blocking(view.platform.seen_etcd_operator, assessment.health)
-    return is_leaving and is_rollout_due(view) is True and not is_held
+    return is_leaving and is_rollout_due(view) is not False and not is_held
 
 
 def should_keep_node(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> bool:

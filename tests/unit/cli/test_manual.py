@@ -213,7 +213,7 @@ def show_on_terminal(monkeypatch):
 @pytest.mark.tier("ci")
 def test_help_on_a_terminal_goes_through_the_pager_with_styles_that_less_shows(show_on_terminal):
     output = show_on_terminal(PAGER='echo "options: $LESS"; cat', MANPAGER="false")
-    assert output.startswith("options: -R") and "\n\x1b[" in output and "Getting started" in output
+    assert re.match(r"options: -R.*\n\x1b\[", output) and "Getting started" in output
 
 
 @pytest.mark.tier("ci")

@@ -661,8 +661,9 @@ def test_maintenance_is_allowed_only_if_the_other_members_surely_keep_quorum(sta
     allowed_by_member = [check_take_down(view, 0xA1 + n).allowed for n in range(voters)]
     assert any_verdict.allowed == any(allowed_by_member)
     # Conversely, a healthy cluster is refused only beside a learner, whose rollout is still to come.
-    if stale == "" and set(states) == {"healthy"} and voters >= 3 and target < voters:
-        assert verdict.allowed == (learners == 0)
+    if stale == "" and set(states) == {"healthy"} and voters >= 3:
+        other_learners = learners - (target >= voters)
+        assert verdict.allowed == (other_learners == 0)
 
 
 # -- the procedure
