@@ -52,7 +52,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "verify": ("backup.verify", "verify the files of a backup byte by byte"),
     "space": ("space", "show what takes up space in the database or a backup"),
     "extract": ("extract", "print objects from a backup as YAML or JSON"),
-    "maintenance": ("maintenance", "check whether a node can be taken down now"),
+    "maintenance": ("maintenance.command", "check or prepare a node for a reboot, or reboot all"),
     "fetch": ("backup.fetch", "download a backup from a store"),
     "rehearse": ("backup.rehearse", "test a backup by restoring it into a temporary etcd"),
     "defrag": ("procedure", "defragment the members one at a time"),

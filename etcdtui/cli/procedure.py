@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.monitoring import Cluster
+    from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.planning import PlanRequest
 
 
@@ -150,17 +151,21 @@ def plan_and_run(
         if not as_json:
             print_access_faults(cluster.view())
         if dry_run or not yes:
-            if as_json:
-                print(json.dumps({**make_plan_event(procedure), **names_to_json(cluster.view())}))
-            else:
-                print_plan(procedure)
-            if dry_run:
-                return EXIT_OK
-            print_wrapped("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
-            return EXIT_PARTIAL
+            return show_plan(procedure, cluster.view(), dry_run=dry_run, as_json=as_json)
         return run_to_completion(
             procedure, operations, cluster.view(), yes=yes, as_json=as_json, verbose=verbose
         )
+
+
+def show_plan(procedure: Procedure, view: ClusterView, *, dry_run: bool, as_json: bool) -> int:
+    if as_json:
+        print(json.dumps({**make_plan_event(procedure), **names_to_json(view)}))
+    else:
+        print_plan(procedure)
+    if dry_run:
+        return EXIT_OK
+    print_wrapped("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
+    return EXIT_PARTIAL
 
 
 def _print_nothing_to_do(outcome: NothingToDo, view: ClusterView, as_json: bool) -> None:

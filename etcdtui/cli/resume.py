@@ -17,6 +17,7 @@ from etcdtui.cli.terminal_output import print_wrapped, wrap_for_terminal
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.kinds import KINDS
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -149,7 +150,9 @@ def resume_procedure(
 
 
 def _require_closable(run: Interruption) -> None:
-    if not run.should_close:
+    kind = KINDS.get(run.id.partition("-")[0])
+    stops_nothing = kind is not None and not kind.needs_locks
+    if not (run.should_close or stops_nothing):
         raise NotAllowed(
             "The cluster may still need the remaining steps of that run.",
             run.other_step or "Resume it, or abandon it in the dashboard with :resume.",

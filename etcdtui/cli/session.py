@@ -34,7 +34,7 @@ EXIT_OK, EXIT_PARTIAL, EXIT_FAILED = 0, 1, 2
 """Exit codes for complete success, partial success and failure."""
 LIST_LOCATIONS_TIMEOUT = 60.0  # seconds for all stores to be listed
 # These kinds of procedure take a backup first, unless there is a recent one.
-_KINDS_WITH_OPTIONAL_BACKUP = frozenset({"nospace"})
+_KINDS_WITH_OPTIONAL_BACKUP = frozenset({"nospace", "prepare", "rolling"})
 _CONNECTION_REFUSALS = frozenset({Refusal.STALE_DATA, Refusal.NO_ACCESS, Refusal.NO_HOST})
 
 

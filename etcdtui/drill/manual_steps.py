@@ -26,7 +26,7 @@ def find_lab_work(lab: Lab, procedure: Procedure, step: Step) -> Callable[[], st
     from etcdtui.procedures.replace.decision import Replacement
 
     if not isinstance(procedure.decision, Replacement):
-        actions = _ACTIONS_BY_STEP_KEY.get(step.key)
+        actions = _ACTIONS_BY_STEP_KEY.get(step.key.partition(" ")[0])
         return partial(_run_actions, lab, step.host, *actions) if actions else None
     for decision in procedure.decision.members:
         platform, name = decision.platform, decision.target.name

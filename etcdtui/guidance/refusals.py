@@ -134,6 +134,16 @@ class Refusal(PublicCode):
         "another run has the lock, or the lock cannot be confirmed",
         "See in status who has the lock, then wait for that run or take it over.",
     )
+    NODE_RESERVED = (
+        "node-reserved",
+        "a node is reserved for a reboot, and has not returned from it",
+        "Wait until that node has rebooted, or release it with maintenance --release.",
+    )
+    NOT_REBOOTED = (
+        "not-rebooted",
+        "the command has ended, and the node has not rebooted",
+        "Make the command reboot the node, and try it on one node first.",
+    )
     NO_REPAIR = (
         "no-repair",
         "etcdtui has no procedure that works in this state",

@@ -149,6 +149,7 @@ class LabSupervisor:
             self.api.is_running and self.monitor.wait_for_quorum(0, seconds)
         )
         self._controllers = [self._start_thread(self.machines.run), self._start_thread(self.operator.run)]
+        self._controllers.append(self._start_thread(self.fleet.follow_reboots))
         self._start_thread(self._sync_api_loop)
         self._start_thread(
             self.api.workloads.run, self.api.objects.pace.workload, lambda: self.api.is_running

@@ -37,8 +37,9 @@ KINDS: Mapping[str, ProcedureKind] = {
     "fetch": ProcedureKind("backup.downloads.fetch_plan", writes=False, needs_locks=False),
     "leadership": ProcedureKind("member.leadership", needs_locks=False),
     "leftovers": ProcedureKind("leftover_data"),
-    "maintenance": ProcedureKind("member.maintenance", writes=False, needs_locks=False),
+    "maintenance": ProcedureKind("maintenance.one_node", writes=False, needs_locks=False),
     "nospace": ProcedureKind("repair.nospace_plan", borrows_lock=True),
+    "prepare": ProcedureKind("maintenance.prepare", needs_locks=False),
     "prune": ProcedureKind("backup.prune_plan", needs_locks=False),
     "quorum-restore": ProcedureKind("restore.quorum_plan", attended=True, reads_backups=True, uses_api=True),
     "recover": ProcedureKind("recover.plan", needs_locks=False, reads_backups=True, uses_api=True),
@@ -49,6 +50,7 @@ KINDS: Mapping[str, ProcedureKind] = {
     "restore-undone": ProcedureKind(
         "restore.undo.undo_plan", attended=True, reads_backups=True, uses_api=True
     ),
+    "rolling": ProcedureKind("maintenance.rolling", needs_locks=False, exclusive=True),
     "upload": ProcedureKind("backup.upload_plan", needs_locks=False),
 }
 

@@ -85,6 +85,10 @@ COMMANDS = (
         aliases=("reboot", "drain"),
     ),
     AppCommand(
+        "rolling", "rolling", "Back up, then reboot all nodes in turn; shows the plan first", "M",
+        aliases=("patch",), changes_cluster=True,
+    ),
+    AppCommand(
         "upload", "upload", "Upload the last verified backup to stores that lack it", "u", "Upload",
         aliases=("u",), changes_cluster=True,
     ),

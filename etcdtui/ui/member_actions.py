@@ -73,12 +73,15 @@ class MemberActions(BaseApp):
         if row := self._resolve_member(member_name):
             self.controller.plan(partial(requests.make_leadership_request, row.member.id))
 
+    def action_rolling(self) -> None:
+        self.controller.plan(requests.make_rolling_request)
+
     def action_maintenance(self) -> None:
         """Plan the maintenance check, or refuse at once if the answer is already known.
 
         If a procedure is running, it is shown instead, because it may be the reason why the node is down.
         """
-        from etcdtui.procedures.member.maintenance_refusal import find_maintenance_refusal
+        from etcdtui.procedures.maintenance.early_refusal import find_maintenance_refusal
 
         if (self.controller.is_running or self.cluster.read_only) and self.controller.reopen_screen():
             return

@@ -62,9 +62,15 @@ def make_leadership_request(member_id: int) -> PlanRequest:
 
 
 def make_maintenance_request(member_id: int) -> PlanRequest:
-    from etcdtui.procedures.member.maintenance import MaintenanceRequest
+    from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 
     return MaintenanceRequest(member_id)
+
+
+def make_rolling_request() -> PlanRequest:
+    from etcdtui.procedures.maintenance.rolling import RollingRequest
+
+    return RollingRequest()
 
 
 def make_replace_request(

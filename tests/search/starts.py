@@ -16,8 +16,8 @@ from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.backup.prune_plan import PruneRequest
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+import zlib
 from dataclasses import dataclass
 
 from etcdtui.shell import load_script
-from tests.sim.files import File
+from tests.sim.files import LAYOUT, File
 from tests.sim.scheduler import Process
 
 
@@ -163,6 +164,30 @@ def break_lock(shell, directory, run, fields, other_run, stale_seconds, size="",
     return 0
 
 
+def replace_reservation(shell, directory, run, version, text):
+    path = f"{directory}/reservation"
+    if (file := shell.files.get(path)) and (
+        f'{{"run": "{run}",'.encode() not in file.content and str(zlib.crc32(file.content)) != version
+    ):
+        return shell.print("kept")
+    if text and not shell.host.disk.free:
+        return shell.fail("No space left on device", 75)
+    shell.files.remove(path)
+    if text:
+        shell.files[path] = File(text.encode(), _read_clock(shell))
+    return shell.print("done")
+
+
+def format_reservation(host, now):
+    """Return the host's reservation as its probe prints it, or ""."""
+    file = host.files.get(f"{LAYOUT.jobs}/reservation")
+    if file is None:
+        return ""
+    return (
+        f"{int(now + host.clock_offset)} {file.modified} {zlib.crc32(file.content)} {file.content.decode()}"
+    )
+
+
 def format_lock(host, now):
     """Return the host's lock as its scripts print it, or ""."""
     lock = host.lock
@@ -186,6 +211,7 @@ SCRIPTS = {
     load_script("jobs/poll"): poll_job,
     load_script("jobs/cancel"): cancel_job,
     load_script("jobs/remove"): remove_job,
+    load_script("locks/reserve"): replace_reservation,
     load_script("locks/take"): take_lock,
     load_script("locks/refresh"): refresh_lock,
     load_script("locks/read"): read_lock,

@@ -29,9 +29,10 @@ from etcdtui.openshift.host.host_output import parse_member_ids
 from etcdtui.openshift.host.job_directory import describe_job_directory_fault
 from etcdtui.openshift.host.lock_state import parse_lock
 from etcdtui.openshift.host.probe_output import parse_machine_of_node
+from etcdtui.openshift.host.reservation_state import parse_reservation
 from tests.sim.containers import read_containers
 from tests.sim.files import LAYOUT, MANIFESTS, MOVED_DATA, MOVED_MANIFEST_DIRECTORIES, File
-from tests.sim.jobs import format_lock
+from tests.sim.jobs import format_lock, format_reservation
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 
 BACKUP_DIRECTORIES = LAYOUT.backup_search_paths
@@ -132,6 +133,7 @@ def read_host_facts(cluster, host, *, has_host_access):
             host.files.get(LAYOUT.former_members_file, File()).content.decode().split()
         ),
         booted_at=host.booted_at,
+        boot_id=f"{host.number}-{host.booted_at:.3f}",
     )
     copies = tuple(
         ManifestCopy(pod, path)
@@ -158,6 +160,7 @@ def read_host_facts(cluster, host, *, has_host_access):
         lock=parse_lock(format_lock(host, cluster.now)),
         time_source=host.time_source,
         restore_pod=manifest and manifest.restore,
+        reservation=parse_reservation(format_reservation(host, cluster.now)),
     )
 
 

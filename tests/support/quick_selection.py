@@ -57,7 +57,7 @@ KEPT = (
     "scenarios/repair/test_certificate_requests.py::test_only_the_request_of_a_known_node_is_approved",
     "scenarios/replace/test_exchange.py",
     "scenarios/diagnosis/test_gather.py",
-    "scenarios/repair/test_maintenance.py",
+    "scenarios/maintenance/test_one_node.py",
     "scenarios/restore/test_quorum_restore.py::test_cluster_settles_once_the_two_hosts_lost",
     "scenarios/restore/test_quorum_restore.py::test_undo_brings_back_the_old_data",
     "scenarios/repair/test_repair.py::test_member_is_repaired_in_place",

@@ -15,7 +15,7 @@ from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.upload_plan import UploadRequest
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.ui.commands import describe_unknown_command, find_command_by_name
 from etcdtui.ui.keys import DASHBOARD, format_key

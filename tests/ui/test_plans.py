@@ -8,7 +8,8 @@ from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MemberProbeRes
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import StepChanged
-from etcdtui.procedures.member import leadership, maintenance
+from etcdtui.procedures.maintenance import one_node
+from etcdtui.procedures.member import leadership
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.ui.widgets.item_list import ItemList
@@ -49,7 +50,7 @@ PLANS = {
         BackupRequest(),
         view=make_view_with_hosts(lambda n: make_host_view(n, access_method=AccessMethod.API)),
     ),
-    "maintenance": lambda _: maintenance.plan_maintenance(
+    "maintenance": lambda _: one_node.plan_maintenance(
         make_maintenance_ready_view(), 0xA1, find_etcdctl, procedure_id=PROCEDURE_ID
     ),
     "leadership": lambda _: leadership.plan_leadership_transfer(

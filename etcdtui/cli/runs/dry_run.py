@@ -14,6 +14,7 @@ from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.view import ClusterView
+    from etcdtui.model.obstacles.obstacle import Obstacle
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.plan_lines import TextLine
 
@@ -49,9 +50,11 @@ def refusal_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str, Any]:
 
 def refusal_details_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str, Any]:
     from etcdtui.cli.health.status_text import unread_to_json
+    from etcdtui.model.planning.node_maintenance import TakeDownRefused
     from etcdtui.procedures.reports.findings_json import step_to_json
 
     return {
+        **({"reasons": obstacles_to_json(refusal.obstacles)} if isinstance(refusal, TakeDownRefused) else {}),
         **names_to_json(view),
         "hint": refusal.hint,
         **commands_to_json(refusal.message, refusal.hint),
@@ -59,6 +62,18 @@ def refusal_details_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str,
         "next_step": step_to_json(refusal.next_step) if refusal.next_step else None,
         "not_read": unread_to_json(view),
     }
+
+
+def obstacles_to_json(obstacles: Iterable[Obstacle]) -> list[dict[str, Any]]:
+    return [
+        {
+            "weight": "no" if obstacle.is_blocking else "warning",
+            "sentence": obstacle.message,
+            "code": obstacle.code,
+            **commands_to_json(obstacle.hint),
+        }
+        for obstacle in obstacles
+    ]
 
 
 def dry_run_to_json(procedure: Procedure, plan: dict[str, Any]) -> dict[str, Any]:

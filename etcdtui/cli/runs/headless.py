@@ -23,6 +23,7 @@ from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
 from etcdtui.advice_text import Advice, attach_command, list_commands
+from etcdtui.cli.runs.dry_run import obstacles_to_json
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.cli.terminal_output import is_terminal, print_line, print_wrapped
 from etcdtui.guidance.current_hints import format_cli_command
@@ -229,6 +230,8 @@ class Console:
                 fields = {"ending": event.ending.value, "sentence": event.message}
                 if event.code:
                     fields["code"] = event.code
+                if event.obstacles is not None:
+                    fields["reasons"] = obstacles_to_json(event.obstacles)
                 if event.incomplete:
                     fields["left"] = event.incomplete
                 if event.next_steps:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import enum
+import math
 import shutil
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from etcdtui.child_processes import processes
@@ -20,9 +22,10 @@ from etcdtui.lab.hosts.powered_off import PortBlackHole
 from etcdtui.lab.hosts.slow_process import DelayInjector
 from etcdtui.lab.members import LabMemberMonitor
 from etcdtui.lab.metadata import format_now, format_timestamp
-from etcdtui.lab.paths import LabLayout, LabNode
+from etcdtui.lab.paths import REBOOT_MARKER, LabLayout, LabNode
 
 _INITIAL_UPTIME_SECONDS = 30 * 86400.0  # so that the start of a lab does not look like a reboot
+_REBOOT_SECONDS = 5.0
 
 
 class PowerState(enum.Enum):
@@ -195,6 +198,20 @@ class Fleet:
             host.kubelet = self._create_kubelet(host.node)
             host.delay_injector = DelayInjector(host.kubelet)
             self._boot_host(host)
+
+    def follow_reboots(self, stopping: threading.Event) -> None:
+        """Reboot each host on which that was asked for. Several can be down at the same time."""
+        boot_times: dict[str, float] = {}
+        while not stopping.wait(0.2):
+            for host in self.hosts:
+                name, marker = host.node.name, host.node.local_path(REBOOT_MARKER)
+                with suppress(NotAllowed, FileNotFoundError):  # it was powered off or destroyed meanwhile
+                    if time.monotonic() > boot_times.get(name, math.inf):
+                        del boot_times[name]
+                        self.power_on(name)
+                    marker.unlink()
+                    self.power_off(name)
+                    boot_times[name] = time.monotonic() + _REBOOT_SECONDS
 
     def destroy(self, name: str) -> None:
         """Cut the power permanently and wipe the disk. Raises NotAllowed."""

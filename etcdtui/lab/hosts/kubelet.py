@@ -15,6 +15,7 @@ import signal
 import subprocess
 import threading
 import time
+import uuid
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -127,6 +128,7 @@ class Kubelet:
         """Start watching the manifests. As with CRI-O, no container is left from before the boot."""
         self._booted_at = time.monotonic() - uptime_seconds
         self._publish_uptime()
+        write_private_file(self.node.local_path(paths.BOOT_ID_FILE), f"{uuid.uuid4()}\n".encode())
         self.node.local_path(paths.STOP_REQUESTS_DIR).mkdir(parents=True, exist_ok=True)
         self._publish_state()
         self._start_unit()

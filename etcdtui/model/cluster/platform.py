@@ -10,6 +10,7 @@ from typing import Final, Literal
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.time_taken import MTIME_TOLERANCE_SECONDS, HostClock
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.reservation import Reservation
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.membership.members import Member, parse_url_host
 from etcdtui.model.sources.unknown import Unknown
@@ -164,6 +165,8 @@ class HostFacts:
     former_members: tuple[int, ...] | Unknown = ()
     booted_at: float | None = field(default=None, compare=False)  # by the local clock
     manifest_copies: tuple[ManifestCopy, ...] | Unknown = ()
+    boot_id: str = ""  # empty if it was not read
+    reservation: Reservation | Unknown | None = None
 
     def clock_agrees_with(self, offset: float, error: float, limit: float = MAX_CLOCK_SKEW_SECONDS) -> bool:
         """Return whether the host's clock offset matches ``offset``, the offset of another clock.

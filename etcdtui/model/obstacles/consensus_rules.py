@@ -25,6 +25,9 @@ def require_agreed_leader(situation: Situation) -> Iterator[Obstacle]:
     elif situation.peers and leader.member.id == situation.node.member_id:
         successor = choose_next_leader(view, leader.member.id)
         key = view.hints.format_write_key(WriteKey.LEADERSHIP, view.read_only)
+        if not view.read_only:
+            prepare = view.hints.format_cli_command("maintenance", situation.label, "--prepare", "--yes")
+            key = view.hints.choose_wording(key, prepare)
         hint = cite_hint(f"Move leadership to {successor.member.label} first", key) if successor else ""
         yield Obstacle.from_warning(Refusal.MEMBER_LEADS, f"{situation.label} is the leader", hint)
 

@@ -84,6 +84,7 @@ from etcdtui.model.obstacles.removal_rules import (
     warn_of_needed_unstarted_member,
     warn_of_smaller_repair,
 )
+from etcdtui.model.obstacles.reservation_rules import require_no_other_reservation, require_no_reservation
 from etcdtui.model.obstacles.restart_rules import (
     Restart,
     accept_restarts,
@@ -199,6 +200,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_quorum_guard,
         warn_of_silent_operator,
         require_ready_nodes_and_pods,
+        require_no_other_reservation,
         require_no_running_procedure,
         require_recent_backup,
         require_no_running_job,
@@ -213,6 +215,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_target_caught_up,
         require_room_for_copy,
         require_dependable_peers,
+        require_no_reservation,
         accept_restarts(_ANY_RESTART),
     ),
     # Only at the start, because the first member's turn may end the urgency.
@@ -245,7 +248,12 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         accept_restarts(_UPDATE_OR_DELETION, is_target),
     ),
     Action.RENEW_INVALID_CERTIFICATE: (*_RENEWAL, accept_failing_peers),
-    Action.RENEW_EXPIRING_CERTIFICATE: (*_RENEWAL, require_dependable_peers, postpone_renewal),
+    Action.RENEW_EXPIRING_CERTIFICATE: (
+        *_RENEWAL,
+        require_dependable_peers,
+        require_no_reservation,
+        postpone_renewal,
+    ),
     Action.STOP_MEMBER: (require_spare_vote,),
     Action.RESTART_RESTORED: (require_no_other_restart,),
     Action.REMOVE_FROM_LIST: _REMOVAL_FROM_LIST,
@@ -266,6 +274,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.EXCHANGE: (
         *_EXCHANGE,
         require_no_other_exchange,
+        require_no_reservation,
         require_complete_control_plane,
         require_ready_target,
         accept_rollout_before_exchange,

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.advice_text import Advice
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
@@ -65,12 +66,21 @@ class MaintenanceVerdict:
         return {blocker.kind for blocker in self.blockers} == {ObstacleKind.UNKNOWN}
 
 
+class TakeDownRefused(NotAllowed):
+    """The node check has said no."""
+
+    def __init__(self, verdict: MaintenanceVerdict) -> None:
+        super().__init__(verdict.message, code=verdict.blockers[0].code)
+        self.hint, self.obstacles = "", verdict.obstacles  # the message ends with the step
+
+
 def check_take_down(
-    view: ClusterView, member_id: int, *, leadership_moves: bool = False
+    view: ClusterView, member_id: int, *, leadership_moves: bool = False, excused: Collection[Refusal] = ()
 ) -> MaintenanceVerdict:
     """Check whether this member can be down for a while now, for example for a reboot or a repair.
 
-    ``leadership_moves`` means that leadership is moved to another member first.
+    ``leadership_moves`` means that leadership is moved to another member first. The reasons that are
+    ``excused`` are dealt with before it goes down.
     """
     node = find_member_node(view, member_id)
     if node is None or node.row is None:
@@ -81,7 +91,7 @@ def check_take_down(
     obstacles = [
         _add_advice(view, obstacle)
         for obstacle in list_obstacles(view, Action.TAKE_DOWN, node)
-        if not (leadership_moves and obstacle.code is Refusal.MEMBER_LEADS)
+        if obstacle.code not in excused and not (leadership_moves and obstacle.code is Refusal.MEMBER_LEADS)
     ]
     # Each of these two makes all other reasons beside the point.
     if outage := next((o for o in obstacles if o.is_blocking and member_id in o.member_ids), None):
@@ -90,7 +100,7 @@ def check_take_down(
     if external := [obstacle for obstacle in obstacles if obstacle.code is Refusal.MANAGED_ELSEWHERE]:
         return _make_verdict(name, external)
     remaining = compute_dependable_quorum(view, without=member_id)
-    has_backup = all(obstacle.code is not Refusal.NO_BACKUP for obstacle in obstacles)
+    has_backup = Refusal.NO_BACKUP not in (*excused, *(obstacle.code for obstacle in obstacles))
     backup = format_as_sentence(describe_newest_backup(view)) if has_backup else ""
     main = tuple(filter(None, (_describe_quorum(node.row, remaining), backup)))
     passed = (

@@ -153,6 +153,8 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Removed(RunProgress, "earlier_pause_seconds"),
         Removed(RunProgress, "awaits_members"),
         Added(Lock, "key_instead_of_resuming", None),
+        Added(HostFacts, "boot_id", ""),
+        Added(HostFacts, "reservation"),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -25,6 +25,7 @@ from etcdtui.openshift.host.printed_values import (
     parse_disk_space,
     parse_openssl_date,
 )
+from etcdtui.openshift.host.reservation_state import parse_reservation
 from etcdtui.text import sanitize
 
 _EXPORT_PATTERN = re.compile(r"\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_]*)=(.*?)\s*\Z")
@@ -190,11 +191,13 @@ def parse_full_probe(
         openssl="openssl" in sections,
         running_jobs=tuple(name for name, _ in running),
         lock=parse_lock(get_first_line(sections, "lock")),
+        reservation=parse_reservation(get_first_line(sections, "reservation")),
         writing_since=_find_backup_start_time(running),
         listing_digest=_parse_files_digest(sections),
         restore_pod=recognize_restore_pod(get_first_line(sections, "restore-pod")),
         former_members=parse_member_ids(sections.get("former", ())),
         booted_at=request_times.started - int(uptime) if uptime.isdecimal() and len(uptime) < 12 else None,
+        boot_id=_parse_boot_id(sections),
     )
 
 
@@ -214,6 +217,8 @@ def parse_quick_probe(
         return None
     if previous.job_directory_fault:  # only the full probe sees that it was repaired
         return None
+    if _parse_boot_id(sections) != previous.boot_id:
+        return None
     running = _parse_jobs(sections.get("job", ()))
     free = {disk.path: disk.free for disk in map(parse_disk_space, sections.get("df", ())) if disk}
     offset, error = host_clock.measure_clock_offset(sections.get("date", ()), (), request_times)
@@ -231,8 +236,13 @@ def parse_quick_probe(
         backup_disk=with_current_free_space(previous.backup_disk),
         running_jobs=tuple(name for name, _ in running),
         lock=parse_lock(get_first_line(sections, "lock")),
+        reservation=parse_reservation(get_first_line(sections, "reservation")),
         writing_since=_find_backup_start_time(running),
     )
+
+
+def _parse_boot_id(sections: Mapping[str, Sequence[str]]) -> str:
+    return sanitize(get_first_line(sections, "boot"), 40)
 
 
 def _find_backup_start_time(running: Sequence[tuple[str, float | None]]) -> float | None:

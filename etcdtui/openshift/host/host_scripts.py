@@ -97,7 +97,7 @@ def build_full_probe_script(
         layout.resolve(layout.resources),
         layout.resolve(UPDATE_BACKUPS_PATH),
         last_facts.listing_digest if last_facts and last_facts.certificates else "",
-        layout.resolve("/proc/uptime"),
+        layout.resolve("/proc"),
         layout.former_members_file,
     )
 

@@ -28,5 +28,6 @@ def build_quick_probe_script(layout: Layout, last_facts: HostFacts) -> tuple[str
         layout.other_backup_directory,
         layout.resolve(layout.jobs),
         layout.former_members_file,
+        layout.resolve("/proc"),
         *mounts,
     )

@@ -186,6 +186,9 @@ class _StepSequence:
         if watched := self._procedure.describe_watched(self._session.history):
             finished = replace(finished, message=Advice(finished.message, watched))
         finished = self._append_changes(finished)
+        if self._procedure.conclude and not self._session.mailbox.is_leave_requested:
+            with suppress(EtcdTuiError):
+                finished = self._procedure.conclude(self._checker.context, finished)
         if finished.ending is Ending.DONE:
             keep_finished_run(self._procedure, self._cluster, self._session.history)
         return self._locks.release(finished, has_open_job=bool(self._busy_host))

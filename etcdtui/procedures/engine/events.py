@@ -9,6 +9,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 
 if TYPE_CHECKING:
+    from etcdtui.model.obstacles.obstacle import Obstacle
     from etcdtui.procedures.engine.item_groups import ItemGroup
     from etcdtui.procedures.engine.procedure import Gate
     from etcdtui.procedures.engine.remaining_tasks import RemainingTask
@@ -96,6 +97,7 @@ class Finished:
     code: Refusal | None = None  # set for a refusal
     item_groups: tuple[ItemGroup, ...] = ()
     is_backup_next: bool = False
+    obstacles: tuple[Obstacle, ...] | None = None  # of a run that answers whether a node can go down
 
     @property
     def next_steps(self) -> tuple[str, ...]:

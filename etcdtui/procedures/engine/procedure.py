@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.model.cluster.storage.database_usage import SpaceUsage
     from etcdtui.model.cluster.unread_sources import UnreadSource
+    from etcdtui.procedures.engine.events import Finished
 
 
 class KubernetesApi(Protocol):
@@ -580,6 +581,8 @@ class Procedure:
     # -- What the result says
     # Describes what an early end leaves changed, and how to undo it.
     describe_changes: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)
+    # Cleans up and completes the result, unless the user has only left the run. Raises EtcdTuiError.
+    conclude: Callable[[StepContext, Finished], Finished] | None = field(default=None, compare=False)
     # A clause about what remains incomplete even when the run is done.
     incomplete: str = field(default="", compare=False)
 

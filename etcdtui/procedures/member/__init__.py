@@ -1,1 +1,1 @@
-"""Maintenance, leadership and key hashes of members."""
+"""Leadership and key hashes of members."""

@@ -4,6 +4,7 @@
 # Symbolic links are not followed and pipes not opened, because root may read another user's directory.
 
 regular() { [ -f "$1" ] && [ ! -L "$1" ]; }
+version_of() { cksum <"$1" | cut -d ' ' -f 1; }
 # locate_shared: sets $r to the shared file of lock file $1.
 locate_shared() {
   r=$f.run

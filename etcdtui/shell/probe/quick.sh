@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Arguments: manifests, host certificates, backup script, backups, another directory of backups, jobs, the file of
-# former members, and the mounts whose free space is needed.
+# former members, the directory /proc, and the mounts whose free space is needed.
 
 . ./common.sh
 . ../jobs/state.sh
@@ -9,8 +9,8 @@
 . ./chrony.sh
 . ./running_jobs.sh
 
-manifests=$1 host=$2 script=$3 backups=$4 also=$5 jobs=$6 former=$7
-shift 7
+manifests=$1 host=$2 script=$3 backups=$4 also=$5 jobs=$6 former=$7 proc=$8
+shift 8
 printf 'etcdtui glance\nchanges '
 changes
 date '+date %s.%N%ndate %s%nzone %z'

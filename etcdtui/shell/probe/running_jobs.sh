@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 
-# Running jobs and the lock in the directory $jobs.
+# Running jobs, the lock and the reservation in the directory $jobs, and the boot ID below $proc.
 working() {
   for job in "$jobs"/*; do
     case $job in *"$nl"*) continue;; esac
@@ -12,4 +12,13 @@ working() {
   done
   f=$jobs/lock
   if [ -f "$f" ]; then stamp | sed 's/^/lock /'; fi
+  f=$jobs/reservation
+  if regular "$f"; then
+    # The version comes first, so that it is never newer than what is judged with it.
+    version=$(version_of "$f")
+    printf 'reservation %s %s %s ' "$(date +%s)" "$(stat -c %Y "$f")" "$version"
+    head -c 2000 "$f" | tr '\r\n' '  '
+    echo
+  fi
+  if read -r boot_id 2>/dev/null <"$proc/sys/kernel/random/boot_id"; then printf 'boot %s\n' "$boot_id"; fi
 }

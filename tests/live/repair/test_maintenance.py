@@ -19,7 +19,7 @@ from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor, ObservedState, monitor_lab

@@ -53,6 +53,10 @@ for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/p
     mount --bind "$file" "proc/sys/${setting%=*}"
 done
 
+# The machine's boot ID would hide that the node has rebooted.
+cat /proc/sys/kernel/random/uuid >run/boot_id
+mount --bind run/boot_id proc/sys/kernel/random/boot_id
+
 pivot_root . mnt
 cd /
 hash -r

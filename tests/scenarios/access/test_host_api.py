@@ -10,7 +10,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.sources.failures import Fault
 from etcdtui.monitoring.api_router import NO_QUORUM_RETRY_INTERVAL, WritePostponed
 from etcdtui.openshift.api_objects import ETCD_PATH, NODES_PATH
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from etcdtui.procedures.plan_lines import format_plan_lines
 from etcdtui.ui.dashboard.header import render_identity
 from tests.sim import api_scripts

@@ -4,7 +4,7 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState

@@ -18,8 +18,8 @@ from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest

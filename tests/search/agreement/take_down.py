@@ -8,8 +8,8 @@ import re
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.planning.node_maintenance import describe_refused_members
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
-from etcdtui.procedures.member.maintenance_refusal import find_maintenance_refusal
+from etcdtui.procedures.maintenance.early_refusal import find_maintenance_refusal
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from tests.search import statements, truth
 from tests.search.agreement.cold_start import open_copy, open_dashboard, run_command
 from tests.search.starts import KIB, MIB

@@ -12,8 +12,8 @@ from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import start_node_update

@@ -1,7 +1,7 @@
 """How ``maintenance`` and ``doctor`` word their checks for people."""
 
 from etcdtui.cli.doctor import format_results
-from etcdtui.cli.maintenance import _format_rows, _verdict_to_json
+from etcdtui.cli.maintenance.question import _format_rows, _verdict_to_json
 from etcdtui.model.planning.node_maintenance import MaintenanceVerdict
 from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
 

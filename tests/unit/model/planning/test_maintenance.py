@@ -42,7 +42,7 @@ from etcdtui.procedures import take_down
 from etcdtui.procedures.engine.events import Event, Progress, UserAnswer
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.member import maintenance
+from etcdtui.procedures.maintenance import one_node
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.support.clusters.maintenance_views import (
@@ -685,7 +685,7 @@ def find_etcdctl() -> tuple[str, ClientAccess]:
 
 
 def make_plan(number: int = 2, view: ClusterView | None = None) -> Procedure:
-    return maintenance.plan_maintenance(
+    return one_node.plan_maintenance(
         view or make_maintenance_ready_view(), 0xA0 + number, find_etcdctl, procedure_id=RUN_ID
     )
 
@@ -830,7 +830,7 @@ class TestMaintenanceProcedure:
 
     def test_planning_for_an_unknown_member_is_refused(self):
         with pytest.raises(NotAllowed, match="no known member beef"):
-            maintenance.plan_maintenance(
+            one_node.plan_maintenance(
                 make_maintenance_ready_view(), 0xBEEF, find_etcdctl, procedure_id=RUN_ID
             )
 
@@ -857,7 +857,7 @@ class TestMaintenanceProcedure:
     def test_move_leader_in_a_container_passes_the_environment_as_flags(self):
         """Older versions of etcdctl report a conflict with their own environment in move-leader."""
         inside = ClientAccess(container="abc")
-        procedure = maintenance.plan_maintenance(
+        procedure = one_node.plan_maintenance(
             make_maintenance_ready_view(), NODE1_ID, lambda: ("masternode3", inside), procedure_id=RUN_ID
         )
         argv = procedure.get_step("move").argv
@@ -892,7 +892,7 @@ class TestMaintenanceProcedure:
         def find_no_etcdctl() -> tuple[str, ClientAccess]:
             raise Unreachable("No control plane host with etcdctl can be reached.")
 
-        procedure = maintenance.plan_maintenance(
+        procedure = one_node.plan_maintenance(
             make_maintenance_ready_view(), NODE1_ID, find_no_etcdctl, procedure_id=RUN_ID
         )
         assert (

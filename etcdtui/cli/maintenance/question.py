@@ -1,16 +1,15 @@
-"""The maintenance command, which checks whether a node can be taken down now."""
+"""Answers whether a node can be taken down now, and changes nothing."""
 
 from __future__ import annotations
 
-import argparse
 import json
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import Advice
-from etcdtui.cli.cluster import load_cluster_config, require_usable_kubeconfig
 from etcdtui.cli.name_fields import names_to_json, print_cluster_name
-from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
+from etcdtui.cli.options import EXIT_UNKNOWN
+from etcdtui.cli.runs.dry_run import obstacles_to_json
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_member, open_cluster, print_access_faults
 from etcdtui.cli.terminal_output import ColouredText, Tone, wrap_for_terminal
 from etcdtui.errors import NotAllowed
@@ -22,33 +21,10 @@ if TYPE_CHECKING:
     from etcdtui.model.planning.node_maintenance import MaintenanceVerdict
 
 
-def register(commands: Commands, shared: SharedOptions) -> None:
-    """Add the ``maintenance`` command."""
-    command = commands.add_parser(
-        "maintenance",
-        parents=[shared.cluster, shared.json],
-        description="Check whether a control plane node can safely be taken down now, for example for a "
-        "reboot. Changes nothing.",
-        examples=("etcdtui maintenance masternode2",),
-        codes={
-            0: "the node can be taken down",
-            1: "it must stay up, or a check is missing",
-            3: "its member is unknown",
-        },
-    )
-    command.add_argument("node", metavar="NODE", help="the node that you want to take down")
-    command.set_defaults(run=_run_maintenance_command, error_exit_code=EXIT_UNKNOWN)
-
-
-def _run_maintenance_command(options: argparse.Namespace) -> int:
-    config = load_cluster_config(options)
-    require_usable_kubeconfig(config)
-    return check_maintenance(config, node=options.node, as_json=options.json)
-
-
 def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:
     """Print whether the node can be taken down now. Return 0 if it can, 1 if not, 3 without a member."""
     from etcdtui.cli.health.status_text import unread_to_json
+    from etcdtui.model.obstacles.obstacle import Obstacle, format_as_clause
     from etcdtui.model.planning.node_maintenance import MaintenanceVerdict, check_take_down
     from etcdtui.procedures.take_down import observe_for_take_down
 
@@ -58,7 +34,9 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
         try:
             member = find_member(view, node)
         except NotAllowed as refusal:
-            verdict, exit_code = MaintenanceVerdict(False, str(refusal)), EXIT_UNKNOWN
+            obstacles = (Obstacle(refusal.code, format_as_clause(refusal.message), refusal.hint),)
+            verdict = MaintenanceVerdict(False, str(refusal), obstacles if as_json else ())
+            exit_code = EXIT_UNKNOWN
         else:
             verdict = check_take_down(view, member.id)
             exit_code = EXIT_OK if verdict.allowed else EXIT_PARTIAL
@@ -73,30 +51,15 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
 
 
 def _verdict_to_json(verdict: MaintenanceVerdict) -> dict[str, Any]:
-    reasons: list[dict[str, Any]] = [
-        *(
-            {
-                "weight": "no",
-                "sentence": blocker.message,
-                "code": blocker.code,
-                **commands_to_json(blocker.hint),
-            }
-            for blocker in verdict.blockers
-        ),
-        *(
-            {"weight": "warning", "sentence": warning.message, "code": None, **commands_to_json(warning.hint)}
-            for warning in verdict.warnings
-        ),
-        *(
-            {"weight": "ok", "sentence": sentence, "code": None, **commands_to_json()}
-            for sentence in verdict.passed_checks
-        ),
-    ]
+    passed = (
+        {"weight": "ok", "sentence": sentence, "code": "passed", **commands_to_json()}
+        for sentence in verdict.passed_checks
+    )
     return {
         "allowed": verdict.allowed,
         "sentence": verdict.message,
         **commands_to_json(verdict.message),
-        "reasons": reasons,
+        "reasons": [*obstacles_to_json((*verdict.blockers, *verdict.warnings)), *passed],
     }
 
 

@@ -3,8 +3,8 @@
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
-from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject

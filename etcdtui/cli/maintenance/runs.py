@@ -1,0 +1,112 @@
+"""The forms of the maintenance command that change something."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+from typing import TYPE_CHECKING
+
+from etcdtui.advice_text import Advice
+from etcdtui.cli.name_fields import names_to_json, print_cluster_name
+from etcdtui.cli.options import EXIT_UNKNOWN
+from etcdtui.cli.procedure import plan_and_run, show_plan
+from etcdtui.cli.session import (
+    EXIT_FAILED,
+    EXIT_OK,
+    EXIT_PARTIAL,
+    find_member,
+    find_node,
+    open_cluster,
+    print_refusal,
+    run_to_completion,
+)
+from etcdtui.cli.terminal_output import print_wrapped
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.text import format_duration, sanitize
+
+if TYPE_CHECKING:
+    from etcdtui.config.clusters import ClusterConfig
+    from etcdtui.monitoring import Cluster
+    from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.service import Operations
+
+
+def reboot_all_nodes(config: ClusterConfig, options: argparse.Namespace) -> int:
+    from etcdtui.procedures.maintenance.rolling import RollingRequest
+
+    request = RollingRequest(options.reboot_command, _get_wait_seconds(options))
+    return plan_and_run(
+        config,
+        lambda _: request,
+        dry_run=False,
+        yes=options.yes,
+        as_json=options.json,
+        verbose=options.verbose,
+    )
+
+
+def prepare_node(config: ClusterConfig, options: argparse.Namespace) -> int:
+    """Return 0 only with a yes."""
+    with open_cluster(config) as (cluster, operations):
+        print_cluster_name(cluster.view(), options.json)
+        refusal_code = EXIT_UNKNOWN
+        try:
+            member = find_member(cluster.view(), options.node)
+            refusal_code, seconds = EXIT_PARTIAL, _get_wait_seconds(options) if options.yes else 0.0
+            procedure = _plan_when_possible(cluster, operations, member.id, seconds)
+        except NotAllowed as refusal:
+            print_refusal(refusal, cluster.view(), options.json)
+            return refusal_code
+        if not options.yes:
+            return show_plan(procedure, cluster.view(), dry_run=False, as_json=options.json)
+        exit_code = run_to_completion(
+            procedure, operations, cluster.view(), yes=True, as_json=options.json, verbose=options.verbose
+        )
+        # A store that has failed does not take the yes back.
+        return EXIT_PARTIAL if exit_code == EXIT_FAILED else EXIT_OK
+
+
+def release_node(config: ClusterConfig, options: argparse.Namespace) -> int:
+    from etcdtui.procedures.maintenance import reservations
+
+    with open_cluster(config) as (cluster, _):
+        print_cluster_name(cluster.view(), options.json)
+        try:
+            node = find_node(cluster.view(), options.node)
+            message = sanitize(reservations.release_node(cluster, node.name, may_be_foreign=options.yes), 500)
+        except NotAllowed as refusal:
+            print_refusal(refusal, cluster.view(), options.json)
+            return EXIT_FAILED
+        event = {"event": "finished", "procedure": "", "ending": "done", "sentence": message}
+        print(json.dumps({**event, **names_to_json(cluster.view())}) if options.json else message)
+        return EXIT_OK
+
+
+def _get_wait_seconds(options: argparse.Namespace) -> float:
+    from etcdtui.procedures.maintenance.decision import DEFAULT_WAIT_SECONDS
+
+    return DEFAULT_WAIT_SECONDS if options.wait is None else float(options.wait)
+
+
+def _plan_when_possible(
+    cluster: Cluster, operations: Operations, member_id: int, seconds: float
+) -> Procedure:
+    """Wait here, because the plan's backup and leadership move depend on the state in which it starts."""
+    from etcdtui.procedures.engine.session import Stopwatch
+    from etcdtui.procedures.maintenance.node_turn import can_pass_by_waiting, choose_pause
+    from etcdtui.procedures.maintenance.prepare import PrepareRequest
+
+    waited, last_codes = Stopwatch(cluster.runtime), set[Refusal]()
+    while True:
+        try:
+            return operations.plan(PrepareRequest(member_id, max(0.0, seconds - waited.seconds)))
+        except NotAllowed as refusal:
+            if waited.seconds >= seconds or not can_pass_by_waiting(cluster.view(), refusal.code):
+                raise
+            if refusal.code not in last_codes:
+                last_codes.add(refusal.code)
+                lead_in = f"etcdtui: waiting for up to {format_duration(seconds - waited.seconds)}."
+                print_wrapped(Advice(lead_in, sanitize(str(refusal), 2000)), sys.stderr)
+        cluster.runtime.sleep(choose_pause(waited))

@@ -1,0 +1,19 @@
+"""The reservation that lets one node go down, so that no other node gets the same answer meanwhile."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+RESERVATION_SECONDS = 3600.0  # until one expires that is not renewed
+
+
+@dataclass(frozen=True, slots=True)
+class Reservation:
+    """A reservation as it was read from a host. If its file is unreadable, the names are empty."""
+
+    version: str  # changes with the file, so that a host replaces only the one that was judged
+    age: float  # seconds since it was made or renewed, by that host's clock
+    run: str = ""
+    owner: str = ""  # user@machine
+    node: str = ""
+    boot_id: str = ""  # of that node's host at the time

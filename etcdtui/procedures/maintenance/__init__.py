@@ -1,0 +1,1 @@
+"""Reboots of control plane nodes: one that the user attends, one for a script, or all of them in turn."""
