@@ -132,6 +132,8 @@ class Attendant:
             world.referee.returns.end(self._run, event)
             if event.ending is Ending.DONE:
                 world.referee.check_done(self._run, event)
+                if self._run.procedure.kind == "prepare":
+                    world.patch_night.accept_yes(self._run.procedure.decision.node.name)
             else:
                 step = self._question.step if self._question else "its start"
                 world.obstacles.append(f"{self._run.request.kind} stops at “{_remove_node_names(step)}”")

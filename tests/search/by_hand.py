@@ -144,6 +144,11 @@ def do_manual_task(world, run, step_key):
         free_disk_space(cluster.hosts[run.procedure.decision.host])
     elif run.procedure.kind == "replace":
         _do_replacement_task(world, run, step_key)
+    elif run.procedure.kind == "rolling":
+        name = run.procedure.get_step(step_key).host
+        if name not in run.rebooted_hosts and cluster.hosts[name].is_on:
+            run.rebooted_hosts.add(name)
+            world.patch_night.commands.reboot(cluster.hosts[name])
     elif cluster.state is None:
         return
     elif run.procedure.kind == "maintenance":

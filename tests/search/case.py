@@ -46,6 +46,7 @@ class Trait(StrEnum):
     BAD_LAST_BACKUP = "bad-last-backup"  # every copy of the newest one is truncated
     RESTARTING_MEMBER = "restarting-member"  # a member votes, but keeps being restarted
     REBOOTS = "reboots"  # a node, as soon as a backup says that it can go down
+    PLAYBOOKS = "playbooks"  # of colleagues, which reboot other nodes with --prepare at the same time
     RESTORED_BEFORE = "restored-before"
     SCRIPT_LEFTOVERS = "script-leftovers"  # each host has unique data where the restore script keeps old data
     RESTORED_BY_HAND = "restored-by-hand"  # just before, on a host whose disk has failed since

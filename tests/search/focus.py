@@ -121,6 +121,13 @@ _FOCUSES = {
     "backup": Focus(_BACKUP | _HIDDEN_FAULTS, {Trait.REBOOTS: 0.8, Trait.RESTARTING_MEMBER: 0.25, **_SKIPS}),
     "prune": Focus({**_BACKUPS_VANISH, "host-backups-deleted": 1, **_TIMERS}, {Trait.BAD_LAST_BACKUP: 0.3}),
     "maintenance": Focus(_ANY_PROCEDURE | _HIDDEN_FAULTS, {Trait.RESTARTING_MEMBER: 0.15, **_SKIPS}),
+    **dict.fromkeys(
+        ("rolling", "prepare"),
+        Focus(
+            {**_ANY_PROCEDURE, **_HIDDEN_FAULTS, "ssh-hangs": 1, "host-reboots": 1, "command-reply-lost": 1},
+            {Trait.PLAYBOOKS: 0.7, Trait.RESTARTING_MEMBER: 0.1, Trait.LEADER: 0.3, **_SKIPS},
+        ),
+    ),
     "": Focus(_ANY_PROCEDURE, _SKIPS),
 }
 

@@ -60,6 +60,17 @@ def _has_moved_leadership(world, run):
     return world.cluster.state and world.cluster.etcd.quorum.leader_id == run.procedure.decision.move.to
 
 
+def _has_rebooted_all(world, run):
+    hosts = (world.cluster.hosts[node.host] for node in run.procedure.decision.nodes)
+    return all(host.booted_at != run.boot_times[host.name] for host in hosts)
+
+
+def _is_reserved(world, run):
+    files = (host.files.get(f"{LAYOUT.jobs}/reservation") for host in world.cluster.hosts.values())
+    count = sum(file is not None and run.procedure.id.encode() in file.content for file in files)
+    return 2 * count > len(world.cluster.last_agreed_state.voters)
+
+
 def _has_no_leftovers(world, run):
     hosts = (
         world.cluster.hosts[step.host] for step in run.procedure.steps if step.host and not step.transient
@@ -96,6 +107,8 @@ _GOALS = {
     "replace": _is_replaced,
     "repair": _is_repaired,
     "maintenance": _is_repaired,
+    "rolling": _has_rebooted_all,
+    "prepare": _is_reserved,
     "defragment": _is_defragmented,
     "nospace": _has_no_alarm,
     "leadership": _has_moved_leadership,

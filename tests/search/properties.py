@@ -19,6 +19,7 @@ class Property(StrEnum):
     KEPT_BACKUPS = "kept-backups"  # pruning keeps the newest readable backup, and what an open run needs
     CURRENT_BACKUP = "current-backup"  # work that needs a backup never relies on one of a former release
     LOCK = "lock"  # a run changes nothing after another one has taken its locks
+    ONE_YES = "one-yes"  # no script is told that a node can go down while another may still reboot one
     SIZE = "size"  # voters and Machines never exceed the planned number
     JOURNALED_ONCE = "journaled-once"  # every change is journaled first, and takes effect once
     DONE_IS_TRUE = "done-is-true"

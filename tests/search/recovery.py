@@ -64,6 +64,7 @@ class CorrectRefusal(StrEnum):
 def recover(world, run, policy):
     """Bring the cluster back to health after ``run``, which is None if its plan was refused."""
     cluster = world.cluster
+    world.patch_night.wait_for_colleagues()
     if world.cures:
         world.log("faults stop")
         world.end_faults()

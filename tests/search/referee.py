@@ -19,14 +19,13 @@ from tests.search.goals import explain_missed_goal
 from tests.search.outage_referee import OutageReferee
 from tests.search.properties import Property, Violation
 from tests.search.return_referee import ReturnReferee
-from tests.search.rules import DISRUPTS, RULES, Change, Effect, classify_change, find_lost_lock
+from tests.search.rules import DISRUPTS, ROUTINE_KINDS, RULES, Change, Effect, classify_change, find_lost_lock
 from tests.search.server_referee import ServerReferee
 from tests.sim.data import INSTALLATION
 
 WINDOW_SECONDS = 30.0  # checks wait 5 s for each silent host, several times
 NOTICE_SECONDS = 25.0  # until etcdtui has read a host again
 _HAPPENS_ONCE = {Effect.RESTORE, Effect.REMOVE_MEMBER, Effect.CREATE_MACHINE}
-_NEED_BACKUP = ("backup", "maintenance")  # a cure may go on without one
 
 
 class Referee:
@@ -48,6 +47,10 @@ class Referee:
         self.outages = OutageReferee(world, NOTICE_SECONDS)
         self.open_window()
         world.cluster.observers.append(self.observe)
+
+    @property
+    def run(self):
+        return self._run
 
     @property
     def memory(self):
@@ -146,6 +149,12 @@ class Referee:
         first, last = self._find_window(self._cluster.scheduler.elapsed)
         self._apply_rules(run, Change(Effect.ASK_TO_TAKE_DOWN, host_name), self._history[first : last + 1])
 
+    def check_colleagues_yes(self, run, host_name):
+        """The steps and questions of the user's own run say nothing about when a colleague has checked."""
+        now = self._cluster.scheduler.elapsed
+        first = max(0, bisect_right(self._history, now - WINDOW_SECONDS, key=lambda facts: facts.elapsed) - 1)
+        self._apply_rules(run, Change(Effect.ASK_TO_TAKE_DOWN, host_name), self._history[first:])
+
     def _check_change(self, words):
         scheduler = self._cluster.scheduler
         # A command has its own thread on the host, and a job may outlive its step and its run.
@@ -191,7 +200,7 @@ class Referee:
         return (own_steps or steps or [(0, self._run, "", self._world.etcdtui)])[-1]
 
     def _apply_rules(self, run, change, window):
-        is_routine = run.procedure.kind in _NEED_BACKUP and change.effect is Effect.ASK_TO_TAKE_DOWN
+        is_routine = run.procedure.kind in ROUTINE_KINDS and change.effect is Effect.ASK_TO_TAKE_DOWN
         if is_routine and truth.is_updated_since_last_backup(self._cluster):
             self._fail(Property.CURRENT_BACKUP, f"{change.effect} with only a backup of a former release")
         for find_harm, violated in RULES.items():

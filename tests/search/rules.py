@@ -48,6 +48,7 @@ class Effect(StrEnum):
 DELETES_HOST = {Effect.DELETE_HOST, Effect.DELETE_NODE}
 TAKES_MEMBER_OUT = {Effect.STOP_ETCD, Effect.MOVE_DATA, Effect.REMOVE_MEMBER, *DELETES_HOST}
 DISRUPTS = {*TAKES_MEMBER_OUT, Effect.STOP_POD, Effect.BLOCK_ETCD, Effect.RESTORE}
+ROUTINE_KINDS = ("backup", "maintenance", "prepare", "rolling")  # unlike a cure, they can always wait
 RESTARTS_ALL = {Effect.DISABLE_GUARD, Effect.DELETE_SECRET, Effect.FORCE_ROLLOUT}
 # After these, an operator may go on with a rollout or an update of the nodes.
 RELEASES_RESTARTS = {*RESTARTS_ALL, *DELETES_HOST, Effect.REMOVE_MEMBER, Effect.RESUME_POOL}
@@ -153,7 +154,7 @@ def find_unaccepted_cost(run, change, facts):
 def find_last_api_server(run, change, facts):
     """A host that SSH does not reach cannot be asked about its API server."""
     is_last = change.effect is Effect.ASK_TO_TAKE_DOWN and facts.api_servers == {change.host}
-    is_routine = run.procedure.kind in ("backup", "maintenance")
+    is_routine = run.procedure.kind in ROUTINE_KINDS
     return "that had the last API server" if is_last and is_routine and not facts.unreachable else ""
 
 

@@ -72,6 +72,8 @@ class Run:
         self.started_at, self.holds_pool, self.releases_restarts = None, False, False
         self.has_begun = False  # it has asked a question, or changed something
         self.has_reached_goal, self.ending, self.restored = False, None, None
+        self.boot_times = {name: host.booted_at for name, host in cluster.hosts.items()}  # at first
+        self.rebooted_hosts = set()  # by its user
         self.single_changes = {}  # those that must not be repeated, each with its job or None
         self.warned_hosts, self.must_advise_restart = set(), False
 

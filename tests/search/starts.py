@@ -17,6 +17,8 @@ from etcdtui.procedures.backup.prune_plan import PruneRequest
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
 from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
+from etcdtui.procedures.maintenance.prepare import PrepareRequest
+from etcdtui.procedures.maintenance.rolling import RollingRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
@@ -37,6 +39,7 @@ from tests.search.colleagues import can_restore_by_hand
 from tests.search.events import apply_event, commit_without, truncate_newest_backup
 from tests.search.half_done_starts import abandon_manual_work
 from tests.search.member_faults import give_fault
+from tests.search.patch_night import WAIT_SECONDS
 from tests.search.proposals import press_enter
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.data import MemberData
@@ -275,6 +278,15 @@ def _choose_member(request, world):
     if Trait.LEADER in world.traits:
         return partial(request, world.cluster.etcd.quorum.leader_id)
     return partial(request, world.random.choice(world.cluster.state.members).id)
+
+
+def _begin_patch_night(command, world):
+    """Without a command, the user prepares one node."""
+    if Trait.PLAYBOOKS in world.traits:
+        world.patch_night.start_colleagues()
+    if command is None:
+        return _choose_member(partial(PrepareRequest, wait_seconds=WAIT_SECONDS), world)
+    return partial(RollingRequest, command, WAIT_SECONDS)
 
 
 # -- Restores
@@ -610,6 +622,9 @@ STARTS = {
     "prune": Start(lambda world: PruneRequest, 2, back_up_twice, etcdtui={"prunes": True}),
     "leadership": Start(partial(_choose_member, LeadershipRequest), 2),
     "maintenance": Start(partial(_choose_member, MaintenanceRequest), 2),
+    "rolling": Start(partial(_begin_patch_night, ""), 1, transports=("ssh",)),
+    "rolling-command": Start(partial(_begin_patch_night, "reboot"), 1, transports=("ssh",)),
+    "prepare": Start(partial(_begin_patch_night, None), 1, transports=("ssh",)),
     "leftovers": Start(_leave_old_data, 2),
     "csrs": Start(_expire_kubelet_certificates, 2),
     "guard": Start(_disable_guard, 2),

@@ -133,7 +133,10 @@ class Trials:
         handler, logger = _CrashHandler(world), logging.getLogger("etcdtui")
         logger.addHandler(handler)
         try:
-            with mock.patch.dict(os.environ, XDG_STATE_HOME=str(self._state)):
+            with (
+                mock.patch.dict(os.environ, XDG_STATE_HOME=str(self._state)),
+                world.patch_night.commands.installed(),
+            ):
                 yield world
         finally:
             world.close()

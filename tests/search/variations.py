@@ -80,7 +80,11 @@ def _draw_past(case):
     chance, past = random.Random(f"past {case.seed}"), Past()
     if Trait.RESTARTING_MEMBER in case.traits:
         past = replace(past, uptime=chance.choice(_UPTIMES))
-    share = RELIED_ON_UPDATE_SHARE if case.start == "maintenance" else UPDATE_SHARE
+    share = (
+        RELIED_ON_UPDATE_SHARE
+        if case.start.startswith(("maintenance", "prepare", "rolling"))
+        else UPDATE_SHARE
+    )
     if chance.random() < share:
         past = replace(past, update=chance.choice((Update.PATCH, Update.MINOR)))
     return replace(case, past=past)

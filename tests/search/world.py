@@ -15,6 +15,7 @@ from etcdtui.stores.directory import DirectoryStore
 from tests.search import statements, truth
 from tests.search.case import Backups, Login, SavedState, Trait, User
 from tests.search.conduct.other_cluster import MisledEtcdtui
+from tests.search.patch_night import PatchNight
 from tests.search.referee import Referee
 from tests.search.runs import Run
 from tests.search.server_choice import choose_server
@@ -79,6 +80,7 @@ class World:
         self.original_origin = cluster.state.origin
         self.intervals = BackingOffIntervals(cluster.scheduler)
         self.referee = Referee(self, *seen)
+        self.patch_night = PatchNight(self)
         self.original_files = {
             host: {path: host.files[path] for path in (DATA, *MANIFESTS.values()) if path in host.files}
             for host in cluster.hosts.values()

@@ -26,6 +26,7 @@ class RebootCommands:
     def __init__(self, cluster, on_start=lambda host: None):
         self._cluster, self._on_start, self._by_output = cluster, on_start, {}
         self.started, self.rebooted, self.stays_off = [], [], set()
+        self.rebooted_by_command, self.pending = set(), set()  # the latter are about to be
         self.power_on = lambda host: host.power_on()
 
     @contextmanager
@@ -45,10 +46,13 @@ class RebootCommands:
 
         def reboot_later():
             cluster.scheduler.wait(down_after)
-            if not state.is_stopped:
+            self.pending.discard(host.name)
+            if not state.is_stopped and host.is_on:
+                self.rebooted_by_command.add(host.name)
                 self.reboot(host)
 
         if down_after is not None:
+            self.pending.add(host.name)
             cluster.process.start_thread("command", reboot_later)
         return state
 

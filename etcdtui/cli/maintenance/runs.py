@@ -23,14 +23,10 @@ from etcdtui.cli.session import (
 )
 from etcdtui.cli.terminal_output import print_wrapped
 from etcdtui.errors import NotAllowed
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.text import format_duration, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
-    from etcdtui.monitoring import Cluster
-    from etcdtui.procedures.engine.procedure import Procedure
-    from etcdtui.procedures.service import Operations
 
 
 def reboot_all_nodes(config: ClusterConfig, options: argparse.Namespace) -> int:
@@ -49,13 +45,15 @@ def reboot_all_nodes(config: ClusterConfig, options: argparse.Namespace) -> int:
 
 def prepare_node(config: ClusterConfig, options: argparse.Namespace) -> int:
     """Return 0 only with a yes."""
+    from etcdtui.procedures.maintenance.prepare import plan_when_possible
+
     with open_cluster(config) as (cluster, operations):
         print_cluster_name(cluster.view(), options.json)
         refusal_code = EXIT_UNKNOWN
         try:
             member = find_member(cluster.view(), options.node)
             refusal_code, seconds = EXIT_PARTIAL, _get_wait_seconds(options) if options.yes else 0.0
-            procedure = _plan_when_possible(cluster, operations, member.id, seconds)
+            procedure = plan_when_possible(operations.plan, cluster, member.id, seconds, _announce_wait)
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), options.json)
             return refusal_code
@@ -90,23 +88,6 @@ def _get_wait_seconds(options: argparse.Namespace) -> float:
     return DEFAULT_WAIT_SECONDS if options.wait is None else float(options.wait)
 
 
-def _plan_when_possible(
-    cluster: Cluster, operations: Operations, member_id: int, seconds: float
-) -> Procedure:
-    """Wait here, because the plan's backup and leadership move depend on the state in which it starts."""
-    from etcdtui.procedures.engine.session import Stopwatch
-    from etcdtui.procedures.maintenance.node_turn import can_pass_by_waiting, choose_pause
-    from etcdtui.procedures.maintenance.prepare import PrepareRequest
-
-    waited, last_codes = Stopwatch(cluster.runtime), set[Refusal]()
-    while True:
-        try:
-            return operations.plan(PrepareRequest(member_id, max(0.0, seconds - waited.seconds)))
-        except NotAllowed as refusal:
-            if waited.seconds >= seconds or not can_pass_by_waiting(cluster.view(), refusal.code):
-                raise
-            if refusal.code not in last_codes:
-                last_codes.add(refusal.code)
-                lead_in = f"etcdtui: waiting for up to {format_duration(seconds - waited.seconds)}."
-                print_wrapped(Advice(lead_in, sanitize(str(refusal), 2000)), sys.stderr)
-        cluster.runtime.sleep(choose_pause(waited))
+def _announce_wait(refusal: NotAllowed, seconds: float) -> None:
+    lead_in = f"etcdtui: waiting for up to {format_duration(seconds)}."
+    print_wrapped(Advice(lead_in, sanitize(str(refusal), 2000)), sys.stderr)

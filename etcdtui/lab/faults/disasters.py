@@ -48,6 +48,13 @@ def power_on(lab: LabSupervisor, host: LabHost) -> str:
     return f"{host.node.name} is powered on."
 
 
+@register_action("reboot", ActionTarget.RUNNING_HOST)
+def reboot(lab: LabSupervisor, host: LabHost) -> str:
+    """Reboot a node, as systemctl reboot does on its host."""
+    host.node.local_path(paths.REBOOT_MARKER).touch()
+    return f"{host.node.name} is rebooting."
+
+
 @register_action("power-cut", ActionTarget.LAB)
 def cut_power(lab: LabSupervisor) -> str:
     """Power all running nodes off and on again; their containers are gone, and the log files stay."""

@@ -78,11 +78,12 @@ class NodeTurn:
 
     # -- Before it goes down
 
-    def judge(self, view: ClusterView, excused: Collection[Refusal] = ()) -> CheckResult:
+    def _judge(self, context: StepContext, view: ClusterView, excused: Collection[Refusal]) -> CheckResult:
         """``excused`` are the reasons that a later step of the run removes."""
         decision = self.decision
+        moves = decision.move is not None and not context.get_step_history(self.format_key("move")).is_settled
         verdict = self.verdict = check_take_down(
-            view, decision.member, leadership_moves=decision.move is not None, excused=excused
+            view, decision.member, leadership_moves=moves, excused=excused
         )
         # The plan has a row for each check, so this names only what speaks against it.
         further = (verdict.blockers or verdict.warnings)[1:]
@@ -96,8 +97,8 @@ class NodeTurn:
     def reserve_and_check(self, context: StepContext, excused: Collection[Refusal] = ()) -> CheckResult:
         """Give the yes, if the full check allows it once the node is reserved. The view must be fresh."""
         if not self.decision.reserves:
-            return self.judge(observe_for_take_down(context), excused)
-        result = self.judge(context.view(), {Refusal.NO_BACKUP})  # the backups are not listed yet
+            return self._judge(context, observe_for_take_down(context), excused)
+        result = self._judge(context, context.view(), {Refusal.NO_BACKUP})  # the backups are not listed yet
         if not result.allowed:
             return result
         self.verdict = None
@@ -107,7 +108,7 @@ class NodeTurn:
                 reserved, reason=Advice(f"Do not take {self.decision.name} down:", reserved.reason)
             )
         view = observe_for_take_down(context)
-        result = self.judge(view, excused)
+        result = self._judge(context, view, excused)
         if result.allowed and not reservations.has_reservation(view, self.run_id):
             result = refuse_as_unknown(
                 f"The reservation of {self.decision.name} is not confirmed. Try again."
@@ -116,17 +117,24 @@ class NodeTurn:
             reservations.release_own(context, self.run_id)
         return result
 
+    def wait_for_turn(
+        self, context: StepContext, report: Reporter, seconds: float, excused: Collection[Refusal] = ()
+    ) -> CheckResult:
+        """Its result is no yes yet, because the backup or the move of leadership may be missing."""
+        reservations.release_own(context, self.run_id)  # that of the previous node, which is back
+        result = self.wait_for_yes(context, report, seconds, excused)
+        return replace(result, reason=f"{self.decision.name} is reserved.") if result.allowed else result
+
     def wait_for_yes(
         self, context: StepContext, report: Reporter, seconds: float, excused: Collection[Refusal] = ()
     ) -> CheckResult:
-        reservations.release_own(context, self.run_id)  # that of the previous node, which is back
         self.refusal = None
         waited, last_reason = Stopwatch(context.runtime), ""
         while True:
             context.refresh_view(REFRESH_TIMEOUT)
             result = self.reserve_and_check(context, excused)
-            if result.allowed:  # this is no yes yet, because leadership or the backup may be missing
-                return replace(result, reason=f"{self.decision.name} is reserved for its reboot.")
+            if result.allowed:
+                return result
             if waited.seconds >= seconds or not can_pass_by_waiting(context.view(), result.code):
                 self.refusal = result.code
                 return result

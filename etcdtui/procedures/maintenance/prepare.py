@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import ClassVar
 
 from etcdtui.advice_text import Advice
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.reservation import RESERVATION_SECONDS
@@ -17,16 +18,26 @@ from etcdtui.model.planning.node_maintenance import check_take_down
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import LISTING_TIMEOUT
 from etcdtui.procedures.engine.events import Finished
-from etcdtui.procedures.engine.procedure import Condition, LocalWork, Procedure, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Condition,
+    LocalWork,
+    Procedure,
+    Reporter,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.engine.session import Stopwatch
 from etcdtui.procedures.maintenance import reservations, steps, unattended
 from etcdtui.procedures.maintenance.decision import MaintenanceDecision, require_member
-from etcdtui.procedures.maintenance.node_turn import NodeTurn
+from etcdtui.procedures.maintenance.node_turn import NodeTurn, can_pass_by_waiting, choose_pause
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.procedures.take_down import observe_for_take_down
 from etcdtui.text import format_duration
 
 KIND = "prepare"
+LAST_CHECK_SECONDS = 10.0  # for the members to agree on their new leader
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +71,30 @@ class PrepareRequest:
         return replace(build(context.make_run_id(KIND), view.name, decision), summary=summary)
 
 
+def plan_when_possible(
+    plan: Callable[[PrepareRequest], Procedure],
+    cluster: ClusterAccess,
+    member_id: int,
+    seconds: float,
+    on_wait: Callable[[NotAllowed, float], None],
+) -> Procedure:
+    """Wait before the plan is made, because its backup and its move depend on the state in which it starts.
+
+    ``on_wait`` gets each new kind of refusal, and the seconds that remain. Raises NotAllowed.
+    """
+    waited, seen_codes = Stopwatch(cluster.runtime), set[Refusal]()
+    while True:
+        try:
+            return plan(PrepareRequest(member_id, max(0.0, seconds - waited.seconds)))
+        except NotAllowed as refusal:
+            if waited.seconds >= seconds or not can_pass_by_waiting(cluster.view(), refusal.code):
+                raise
+            if refusal.code not in seen_codes:
+                seen_codes.add(refusal.code)
+                on_wait(refusal, seconds - waited.seconds)
+        cluster.runtime.sleep(choose_pause(waited))
+
+
 def build(procedure_id: str, cluster: str, decision: PrepareDecision) -> Procedure:
     turn, name = NodeTurn(procedure_id, decision.node), decision.node.name
     backup_steps, backup_conditions = unattended.make_backup_steps(
@@ -71,7 +106,7 @@ def build(procedure_id: str, cluster: str, decision: PrepareDecision) -> Procedu
         title=f"Reserve {name}",
         explanation="It waits for any other node to return, and no other node gets a yes from then on.",
         action=LocalWork(
-            partial(turn.wait_for_yes, seconds=decision.wait_seconds, excused={Refusal.NO_BACKUP})
+            partial(turn.wait_for_turn, seconds=decision.wait_seconds, excused={Refusal.NO_BACKUP})
         ),
         skippable=False,
         changes=(),
@@ -80,8 +115,9 @@ def build(procedure_id: str, cluster: str, decision: PrepareDecision) -> Procedu
         key="yes",
         title=f"Check if {name} can go down",
         explanation="Quorum, health, rollouts, alarms and the last backup are checked again.",
-        prechecks=(partial(_give_yes, turn),),
+        action=LocalWork(partial(_give_yes, turn), transient=True),  # a recorded yes would be outdated
         skippable=False,
+        changes=(),
     )
     move_steps = (replace(step, skippable=False) for step in steps.make_leadership_steps(turn))
     return Procedure(
@@ -110,9 +146,9 @@ def _check_current_backup(member_id: int, context: StepContext) -> CheckResult:
     return CheckResult(_has_current_backup(view, member_id), "a current backup exists.")
 
 
-def _give_yes(turn: NodeTurn, context: StepContext) -> CheckResult:
+def _give_yes(turn: NodeTurn, context: StepContext, report: Reporter) -> CheckResult:
     end = time.strftime("%H:%M", time.localtime(context.now() + RESERVATION_SECONDS))
-    result = turn.reserve_and_check(context)
+    result = turn.wait_for_yes(context, report, LAST_CHECK_SECONDS)
     if not result.allowed:
         return result
     return replace(result, reason=Advice(f"{turn.decision.name} is reserved until {end}.", result.reason))

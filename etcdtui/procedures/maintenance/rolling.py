@@ -147,7 +147,7 @@ def _make_node_steps(turn: NodeTurn, command: UserCommand, decision: RollingDeci
         title=f"Check if {name} can go down",
         explanation="Quorum, health, rollouts, alarms and the last backup are checked again. No other node "
         "gets a yes from then on.",
-        action=LocalWork(partial(turn.wait_for_yes, seconds=decision.wait_seconds)),
+        action=LocalWork(partial(turn.wait_for_turn, seconds=decision.wait_seconds)),
         skippable=False,
         changes=(),
     )

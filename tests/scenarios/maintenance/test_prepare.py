@@ -82,7 +82,9 @@ def test_yes_can_be_given_back_but_that_of_a_colleague_only_on_purpose(simulate,
 def test_only_one_of_three_parallel_runs_gets_a_yes_and_takes_a_backup(simulate, seed):
     cluster, first = simulate(seed=seed)
     programs = [first, *(simulate.start_on(cluster)[1] for _ in range(2))]
-    plans = [program.plan(PrepareRequest(id_)) for program, id_ in zip(programs, (0xA1, 0xA2, 0xA3), strict=True)]
+    plans = [
+        program.plan(PrepareRequest(id_)) for program, id_ in zip(programs, (0xA1, 0xA2, 0xA3), strict=True)
+    ]
     users = [YesFlag(plan) for plan in plans]
     for program, plan, user in zip(programs, plans, users, strict=True):
         user.program, user.run = program, program.operations.run(plan, user)
@@ -108,9 +110,9 @@ def test_two_users_who_each_miss_another_host_still_exclude_each_other(simulate)
 
 def test_preparation_that_fails_gives_its_reservation_back(simulate):
     cluster, etcdtui = simulate()
-    cluster.command_failures["/usr/local/bin/cluster-backup.sh"] = "it is broken"
+    cluster.script_failures[""] = "it is broken"
     assert prepare(etcdtui, 0xA2) is Refusal.NO_BACKUP
-    cluster.command_failures.clear()
+    cluster.script_failures.clear()
     assert prepare(etcdtui, 0xA3) is None
 
 

@@ -127,9 +127,7 @@ def test_node_that_stays_cordoned_stops_an_unattended_run_at_once(night):
     cluster, etcdtui, commands = night
 
     def boot_cordoned(host):
-        cluster.store.update(
-            NODES, host.name, lambda node: {**node, "spec": {"unschedulable": True}}
-        )
+        cluster.store.update(NODES, host.name, lambda node: {**node, "spec": {"unschedulable": True}})
         host.power_on()
 
     commands.power_on, started_at = boot_cordoned, cluster.now

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 
 from etcdtui.lab.object_store import ETCDS
 from etcdtui.lab.operators.etcd import pretend_rollout
@@ -13,11 +14,15 @@ from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
 from etcdtui.procedures.maintenance.one_node import MaintenanceRequest
+from etcdtui.procedures.maintenance.prepare import PrepareRequest
+from etcdtui.procedures.maintenance.rolling import RollingRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
-from tests.sim.cluster import NODE_2, NODE_3
+from etcdtui.procedures.states import StepState
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import start_node_update
 from tests.sim.files import LAYOUT, File
+from tests.sim.reboot_commands import RebootCommands
 from tests.support.clusters.api_facts import change_facts
 from tests.support.clusters.views import NOW, make_host_backup_files, make_member
 from tests.support.prechecks.tables import (
@@ -71,6 +76,9 @@ BACKUP = {
     "take": (fail_own_member, revoke_sudo, prune_revision),
     "second node": (lose_local_copy,),
 }
+EMBEDDED_BACKUP = {"take": BACKUP["take"], "manifest": (lose_local_copy,)}
+PREPARE = {**EMBEDDED_BACKUP, "move": MAINTENANCE["move"]}
+ROLLING = {**EMBEDDED_BACKUP, f"move {NODE_1}": MAINTENANCE["move"], f"down {NODE_2}": MAINTENANCE["down"]}
 LEFTOVERS = {"move *": (mount_data_directory, revoke_sudo, swap_machine)}
 
 
@@ -89,6 +97,21 @@ def move_leadership(cluster, etcdtui):
 def maintain_leader(cluster, etcdtui):
     etcdtui.take_backup()
     return etcdtui.plan(MaintenanceRequest(0xA1))
+
+
+def prepare_leader(cluster, etcdtui):
+    return etcdtui.plan(PrepareRequest(0xA1))
+
+
+def reboot_all(cluster, etcdtui):
+    return etcdtui.plan(RollingRequest())
+
+
+def reboot_when_asked(user, cluster):
+    for name in (NODE_2, NODE_3):
+        user.at(
+            f"down {name}", StepState.WAITING, partial(RebootCommands(cluster).reboot, cluster.hosts[name])
+        )
 
 
 def back_up(cluster, etcdtui):
@@ -121,6 +144,8 @@ SCENARIOS = (
     Scenario(approve_request, {"approve": (lose_api, start_rollout_and_update)}, tier="ci"),
     Scenario(move_leadership, LEADERSHIP),
     Scenario(maintain_leader, MAINTENANCE),
+    Scenario(prepare_leader, PREPARE, tier="ci"),
+    Scenario(reboot_all, ROLLING, guide_user=reboot_when_asked, tier="ci"),
     Scenario(back_up, BACKUP),
     Scenario(move_leftovers, LEFTOVERS),
 )

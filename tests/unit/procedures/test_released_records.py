@@ -24,7 +24,7 @@ from etcdtui.procedures.restore.undo.undo_files import locate_moved_files
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
 from tests.support.records import RELEASED, read_released_headers, record_plan
 
-ADDED_SINCE = {"recover"}
+ADDED_SINCE = {"recover", "prepare", "rolling"}
 RELEASES = sorted(path.stem.removeprefix("journal-") for path in RELEASED.glob("journal-*.jsonl"))
 # They cover no wording, and what a run did cannot change. Add one for each release, but never update one.
 CHANGE_DIGESTS = {
