@@ -158,7 +158,11 @@ def _make_node_steps(turn: NodeTurn, command: UserCommand, decision: RollingDeci
             explanation="It runs on this machine, with ETCDTUI_NODE and ETCDTUI_ADDRESS in its environment. "
             "The host's boot ID shows whether it has worked.",
             action=LocalWork(command.run, argv=("sh", "-c", decision.command)),
-            gate=Gate(GateKind.CONFIRM, prompt=f"Reboot {name} with this command?", action="Reboot"),
+            gate=Gate(
+                GateKind.CONFIRM,
+                prompt=f"Reboot {name} with this command, unless it has been started already?",
+                action="Reboot",
+            ),
             cancel_note=f"The command is stopped, but {name} may still reboot.",
             skippable=False,
         )

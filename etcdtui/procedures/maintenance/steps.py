@@ -78,7 +78,7 @@ def make_manual_reboot_steps(turn: NodeTurn) -> tuple[Step, ...]:
             make_return_step(turn, REMINDER_INTERVAL, is_attended=True),
             title=f"Bring {decision.name} back",
             action=ManualTask(uncordon),
-            skip_if=check_reboot_skipped,
+            skip_if=check_reboot_skipped if turn.is_rolling else None,
             skippable=True,
         ),
     )

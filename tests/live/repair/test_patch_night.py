@@ -23,7 +23,7 @@ echo "$node" >>{home}/reboots
 exec /usr/bin/ssh -F none -i {lab}/operator_ed25519 -o UserKnownHostsFile={lab}/known_hosts -p "$port" \\
   127.0.0.1 "$@"
 """
-OC = 'case $2 in drain) action=cordon;; *) action=$2;; esac; exec {python} -m etcdtui lab do {lab} "$action" "$3"'
+OC = '[ "$2" = drain ] && action=cordon || action=$2; exec {python} -m etcdtui lab do {lab} $action "$3"'
 ETCDTUI = 'exec {python} -m etcdtui --config {lab}/clusters.toml "$@"'
 
 
