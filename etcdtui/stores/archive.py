@@ -14,6 +14,7 @@ from typing import IO, Final
 from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.bbolt import MAX_PAGE_BYTES, DamagedDatabase, PagedFile, read_meta_pages
+from etcdtui.etcd.snapshot.other_formats import refuse_other_format
 from etcdtui.etcd.snapshot.resources_archive import MAX_ARCHIVE_FILES, is_outside_target
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, PartialFile, require_free_space, translate_os_errors
@@ -50,8 +51,8 @@ def unpack_archive(
     """Yield a temporary directory with the files (mode 0600) whose names pass ``is_wanted``.
 
     ``companions`` that the archive lacks are copied next to them, and passed to ``on_copied``. The directory
-    is removed no matter how etcdtui exits. Raises DamagedDatabase, LocalFileError, or NotAllowed if the
-    archive is unsafe or exceeds a limit.
+    is removed no matter how etcdtui exits. Raises DamagedDatabase, UnreadableDatabase, LocalFileError, or
+    NotAllowed if the archive is unsafe or exceeds a limit.
     """
     reaper = Reaper()
     try:
@@ -121,6 +122,8 @@ class _Extraction:
                 self._add_entry(entry)
             return
         head, blocks = peek_head(decompress(blocks))
+        if identify_packing(head) is not Packing.TAR:
+            refuse_other_format(name, head)
         if identify_packing(head) is Packing.TAR or _TAR_NAME_PATTERN.search(name):
             for entry in reader.iter_tar_entries(blocks):
                 self._add_entry(entry)

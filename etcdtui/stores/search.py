@@ -28,6 +28,7 @@ from etcdtui.text import format_number, sanitize
 STAMP_PATTERN: Final = re.compile(r"\d{4}-\d\d-\d\d_\d{6}")
 _PACKED_NAME_PATTERN = re.compile(r"(?:\.(?:tar|tgz|txz|tzst|zip)|(?:\.tar|\bdb)\.(?:gz|xz|zst|bz2))\Z")
 _SNAPSHOT_NAME_PATTERN = re.compile(r"\bdb(?:\.(?:gz|xz|zst|bz2|zip))?\Z")
+_ENCRYPTED_NAME_PATTERN = re.compile(r"\.(?:age|enc|gpg|pgp)\Z")
 DATABASE_FILE_NAME: Final = "db"
 MAX_SEARCH_DEPTH: Final = 32  # levels below the given directory
 MAX_SEARCHED_DIRECTORIES: Final = 20_000
@@ -291,12 +292,13 @@ def _is_backup_related(name: str) -> bool:
 
 
 def _may_contain_backup(name: str) -> bool:
-    is_packed = bool(_PACKED_NAME_PATTERN.search(name))
-    return is_packed or name == DATABASE_FILE_NAME or name.endswith((".db", ENCRYPTED_SUFFIX))
+    plain_name = _ENCRYPTED_NAME_PATTERN.sub("", name)
+    is_database = plain_name == DATABASE_FILE_NAME or plain_name.endswith(".db")
+    return is_database or bool(_PACKED_NAME_PATTERN.search(plain_name)) or name.endswith(ENCRYPTED_SUFFIX)
 
 
 def _has_backup_file_name(name: str) -> bool:
-    is_resources_file = name.startswith("static_kuberesources_") and not name.endswith(ENCRYPTED_SUFFIX)
+    is_resources_file = name.startswith("static_kuberesources_") and not _ENCRYPTED_NAME_PATTERN.search(name)
     return bool(parse_stamp(name)) or is_resources_file
 
 
@@ -335,7 +337,8 @@ def _group_into_matches(directory: Path, names: Iterable[str]) -> list[LocalBack
     backup_sets = group_files_into_sets(
         ListedFile("", str(directory), name, 0, 0.0) for name in complete_names
     )
-    already_decrypted = {name + ENCRYPTED_SUFFIX for name in complete_names}
+    encrypted = filter(_ENCRYPTED_NAME_PATTERN.search, complete_names)
+    already_decrypted = {name for name in encrypted if Path(name).stem in complete_names}
     other_names = [
         name
         for name in complete_names

@@ -24,6 +24,7 @@ from typing import IO, Any, Final, cast
 
 from etcdtui.errors import Cancelled
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PagedFile
+from etcdtui.etcd.snapshot.other_formats import read_head, refuse_other_format
 from etcdtui.etcd.snapshot.verify import check_unchanged
 from etcdtui.model.backups.verification import Check, CheckOutcome, ResourcesVerification
 from etcdtui.text import format_count, format_size, join_with_and, sanitize
@@ -98,9 +99,10 @@ class _StrictTarInfo(tarfile.TarInfo):
 def verify_resources(path: Path, *, cancelled: Callable[[], bool] | None = None) -> ResourcesVerification:
     """Read the whole archive and verify its contents. Damage is reported in the checks.
 
-    Raises ``UnreadableDatabase`` if the file cannot be read, and ``Cancelled``.
+    Raises ``UnreadableDatabase`` if the file cannot be read or is encrypted, and ``Cancelled``.
     """
     with PagedFile(path) as file:
+        refuse_other_format(path.name, read_head(file))
         digest = hashlib.sha256()
         for chunk in file.read_chunks(file.size):
             digest.update(chunk)

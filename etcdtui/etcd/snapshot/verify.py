@@ -38,6 +38,7 @@ from etcdtui.etcd.snapshot.meta_buckets import (
     extract_facts,
     read_cluster_version,
 )
+from etcdtui.etcd.snapshot.other_formats import refuse_other_file
 from etcdtui.etcd.snapshot.revisions import LiveKeyCounter
 from etcdtui.model.backups.verification import (
     ADDED_DIGEST_CHECK,
@@ -52,6 +53,9 @@ from etcdtui.text import format_count, format_large_count, format_number, join_w
 
 DIGEST_BYTES: Final = 32  # the SHA-256 after the database
 Progress = Callable[[int, int], None]  # bytes done, bytes in total
+_RENAME_ADVICE = (
+    "If the file is a copy of member/snap/db, rename it to db so that it is not checked as a snapshot."
+)
 
 
 class _ProgressTracker:
@@ -138,8 +142,8 @@ def verify_snapshot(
 ) -> SnapshotVerification:
     """Verify a snapshot file.
 
-    Damage is reported in the checks. Raises ``UnreadableDatabase`` if the file cannot be read,
-    and ``Cancelled``. ``etcd_hash`` adds the checksum of ``snapshot status``, which takes about
+    Damage is reported in the checks. Raises ``UnreadableDatabase`` if the file cannot be read or is of
+    another kind, and ``Cancelled``. ``etcd_hash`` adds the checksum of ``snapshot status``, which takes about
     ten seconds per gigabyte.
     """
     with PagedFile(path) as file, _BackgroundHasher(file) as hasher:
@@ -149,6 +153,7 @@ def verify_snapshot(
         meta = valid[0] if valid else None
         facts: SnapshotFacts | None = None
         if meta is None:
+            refuse_other_file(file)
             reason = "Not checked: the file has no valid meta page."
             content_checks = [
                 Check(name, CheckOutcome.NOT_APPLICABLE, reason) for name in ("structure", "cluster")
@@ -169,6 +174,10 @@ def verify_snapshot(
                 )
             else:
                 digest_check = Check("digest", CheckOutcome.NOT_APPLICABLE, "There is none.")
+        elif all(check.ok for check in content_checks) and (
+            _classify_file(file, "db", valid, digest_check.ok) is not kind  # only its name decided
+        ):
+            digest_check = replace(digest_check, message=f"{digest_check.message} {_RENAME_ADVICE}")
         checks = (
             length_check,
             digest_check,
@@ -276,10 +285,7 @@ def _check_digest(
         )
     # A database is a multiple of 512 bytes long, so the remainder shows whether a digest follows it.
     if file.size % 512 != DIGEST_BYTES or (meta is not None and file.size <= meta.size):
-        text = (
-            "The sha256 at the end of the snapshot is missing. If the file is a copy of member/snap/db, "
-            "rename it to db so that it is not checked as a snapshot."
-        )
+        text = "The sha256 at the end of the snapshot is missing."
     else:
         text = "The sha256 after the database does not match. The snapshot was modified after it was taken."
     return file_digest, Check(name, CheckOutcome.FAILED, text)
