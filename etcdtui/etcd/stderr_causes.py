@@ -30,6 +30,17 @@ _WARNING_PATTERN = re.compile(
 _EXEC_STATUS_PATTERN = re.compile(
     r'(.*execing command in container[^:]*: )?command terminated with exit code \d+"?\s*\Z'
 )
+# What tar and the writer of a pipe print after the error that made them fail.
+_CONSEQUENCE_PATTERN = re.compile(
+    r"tar( \(child\))?: (Error is not recoverable|Exiting with failure status|Child returned status"
+    r"|.*: Wrote only \d+ of)|.*(Cannot write|write error|stdout): Broken pipe\s*\Z"
+)
+_ERROR_PATTERN = re.compile(
+    r"\b(error|fatal|panic|cannot|can't|could not|unable to|failed|denied|not permitted|no space left"
+    r"|no such file|not found|read-only file system|quota exceeded)\b",
+    re.IGNORECASE,
+)
+_MAX_QUOTED_LINES = 3
 # The TLS alerts with which a server rejects the client's certificate.
 _CLIENT_EXPIRED_PATTERN = r"alert certificate expired"
 _CLIENT_REFUSED_PATTERN = (
@@ -230,12 +241,24 @@ def find_last_error_line(stderr: str, limit: int = 200) -> str:
     lines = [
         line.strip() for line in _extract_messages(stderr) if line.strip() and not _NOISE_PATTERN.match(line)
     ]
-    return sanitize(drop_exec_status(lines)[-1], limit) if lines else ""
+    return sanitize(drop_consequences(lines)[-1], limit) if lines else ""
 
 
-def drop_exec_status(lines: list[str]) -> list[str]:
-    """Remove the line in which crictl or oc reports a command's exit code, unless there is no other line."""
-    return [line for line in lines if not _EXEC_STATUS_PATTERN.match(line)] or lines
+def quote_failure(output: str) -> str:
+    """Quote a command's first error and its last lines, sanitized. Later errors often only follow from it."""
+    lines = drop_consequences([line.strip() for line in _extract_messages(output) if line.strip()])
+    first = next((index for index, line in enumerate(lines) if _ERROR_PATTERN.search(line)), None)
+    quoted = lines[-_MAX_QUOTED_LINES:]
+    if first is not None:
+        quoted = [lines[first], *lines[first + 1 :][1 - _MAX_QUOTED_LINES :]]
+    return " / ".join(sanitize(line, 300) for line in quoted)
+
+
+def drop_consequences(lines: list[str]) -> list[str]:
+    """Remove the lines that only follow from an error, unless they are all that tells of it."""
+    lines = [line for line in lines if not _EXEC_STATUS_PATTERN.match(line)] or lines
+    causes = [line for line in lines if not _CONSEQUENCE_PATTERN.match(line)]
+    return causes if any(map(_ERROR_PATTERN.search, causes)) else lines
 
 
 def _extract_messages(stderr: str) -> list[str]:

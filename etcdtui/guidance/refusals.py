@@ -215,6 +215,11 @@ class Refusal(PublicCode):
         "a mount prevents moving the data aside",
         "Move or delete the data by hand on that host.",
     )
+    DIRECTORY_UNWRITABLE = (
+        "backup-directory-unwritable",
+        "root cannot write to a host's backup directory",
+        "Make the host's backup directory writable, or set layout.backups.",
+    )
     NO_HOST = (
         "no-host",
         "no suitable host is available",

@@ -210,7 +210,7 @@ def _describe_error(error: BaseException) -> str:
 
 
 def _get_last_line(output: bytes) -> str:
-    from etcdtui.etcd.stderr_causes import drop_exec_status  # slow to import
+    from etcdtui.etcd.stderr_causes import drop_consequences  # slow to import
 
-    lines = drop_exec_status(output.decode("utf-8", "replace").strip().splitlines())
+    lines = drop_consequences(output.decode("utf-8", "replace").strip().splitlines())
     return lines[-1].strip() if lines else ""

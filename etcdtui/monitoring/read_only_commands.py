@@ -17,6 +17,7 @@ from etcdtui.shell import load_script
 _READ_ONLY_SCRIPTS = (
     "api/read",
     "backup/upload_state",
+    "backup/check",
     "backup/list",
     "backup/manifests",
     "backup/send",

@@ -7,6 +7,10 @@ from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 # The script overwrites the host's etcdctl before it takes the snapshot, and removes its files if that fails.
 ETCDCTL_BUSY_ERROR = "Text file busy"
 BACKUP_SAVED_MESSAGE = "snapshot db and kube resources are successfully saved to"
+UNWRITABLE_BACKUP_DIRECTORY_ADVICE = (
+    "Let root write there, which an NFS share does only with no_root_squash, or set layout.backups to "
+    "another directory."
+)
 _MISSING_POD_FILES = r"error finding static-pod-resources for the (?P<what>[\w-]+) pod"
 
 # Patterns, with templates of what they mean
@@ -65,7 +69,13 @@ BACKUP_SCRIPT_ERRORS = (
     ),
     (
         r"[Rr]ead-only file system",
-        "{folder} on {host} is on a read-only filesystem: “{line}”.",
+        "{folder} on {host} is on a read-only filesystem: “{line}”. Mount it writable, or set "
+        "layout.backups to another directory.",
+    ),
+    (
+        r"(?:(?:static_kuberesources|snapshot)_\S+:(?: Cannot open:)?|mkdir: cannot create directory .*:) "
+        r"(?:[Pp]ermission denied|[Oo]peration not permitted)",
+        f"{{folder}} on {{host}} is not writable: “{{line}}”. {UNWRITABLE_BACKUP_DIRECTORY_ADVICE}",
     ),
     (
         r"{script}: (?:command not found|No such file|not found|Permission denied)",

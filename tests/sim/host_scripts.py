@@ -506,6 +506,13 @@ def move_pairs(shell, *paths):
 # -- Backups and transfers
 
 
+@imitates("backup/check")
+def check_backup_access(shell, script, directory):
+    if script.removeprefix("/usr/local/bin/") not in shell.cluster.release.scripts:
+        return 1
+    return shell.print("unwritable" if isinstance(shell.files.get(directory), File) else "usable")
+
+
 @imitates("backup/list")
 def list_backups(shell, directory):
     if not shell.files.exists(directory):

@@ -180,8 +180,6 @@ class Shell:
         match argv:
             case ("true",):
                 pass
-            case ("test", "-x", path):
-                return int(path.removeprefix("/usr/local/bin/") not in self.cluster.release.scripts)
             case ("mv", "-n", "-T", "--", source, target):
                 if not self.files.exists(source):
                     return self.fail(f"mv: cannot stat '{source}': No such file or directory")

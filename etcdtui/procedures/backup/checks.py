@@ -9,6 +9,7 @@ from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import BackupSet
+from etcdtui.openshift.script_errors import UNWRITABLE_BACKUP_DIRECTORY_ADVICE
 from etcdtui.procedures.backup import host_selection, verify_on_host
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -16,6 +17,7 @@ from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, StepContext, pass_with_warnings
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.runner import Runner
+from etcdtui.shell import load_script
 from etcdtui.text import format_duration, format_size, join_with_and
 
 ROOT_CHECK_TIMEOUT = 15.0  # seconds
@@ -56,15 +58,25 @@ def check_host_still_suitable(context: StepContext, decision: BackupDecision) ->
 
 @precheck(Refusal.NO_ACCESS)
 def check_root_access(context: StepContext, decision: BackupDecision) -> CheckResult:
-    return check_script_executable(
-        context.runner(decision.host), decision.layout.sudo, decision.host, decision.script
+    return check_backup_access(
+        context.runner(decision.host),
+        decision.layout.sudo,
+        decision.host,
+        decision.script,
+        decision.directory,
     )
 
 
-def check_script_executable(runner: Runner, sudo: Sequence[str], host: str, script: str) -> CheckResult:
-    """Check that ``script`` can be run as root."""
-    result = runner.run((*sudo, "test", "-x", script), timeout=ROOT_CHECK_TIMEOUT)
+def check_backup_access(
+    runner: Runner, sudo: Sequence[str], host: str, script: str, directory: str
+) -> CheckResult:
+    """Check that ``script`` can be run as root, and that root may write to ``directory``."""
+    argv = (*sudo, "sh", "-c", load_script("backup/check"), "etcdtui-check", script, directory)
+    result = runner.run(argv, timeout=ROOT_CHECK_TIMEOUT)
     stderr = find_last_error_line(result.stderr_text())
+    if result.ok and result.stdout_text().split()[-1:] == ["unwritable"]:
+        message = f"{directory} on {host} is not writable. {UNWRITABLE_BACKUP_DIRECTORY_ADVICE}"
+        return CheckResult(False, message, code=Refusal.DIRECTORY_UNWRITABLE)
     if result.ok:
         return CheckResult(True, f"{script} can be run as root on {host}.")
     if "sudo" in stderr:

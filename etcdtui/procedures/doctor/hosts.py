@@ -1,4 +1,4 @@
-"""Check one host: SSH, sudo, OpenShift's scripts, the job directory, and disk space for a backup.
+"""Check one host: SSH, sudo, OpenShift's scripts, the job directory, and the directory for a backup.
 
 The checks stop at a failure that the later ones would only repeat.
 
@@ -13,6 +13,8 @@ from dataclasses import replace
 
 from etcdtui import errors
 from etcdtui.config.clusters import ClusterConfig, SshOptions
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -20,7 +22,8 @@ from etcdtui.model.sources.failures import ACCESS_FAULTS
 from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport, list_missing_script_inputs, recognise_restore_script
-from etcdtui.procedures.backup.checks import check_script_executable
+from etcdtui.openshift.script_errors import UNWRITABLE_BACKUP_DIRECTORY_ADVICE
+from etcdtui.procedures.backup.checks import check_backup_access
 from etcdtui.procedures.backup.host_selection import UnsuitableHost, compute_required_bytes, find_backup_disk
 from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic, assign_subject
 from etcdtui.procedures.restore.surveying.survey import find_node_name, run_report_script
@@ -56,7 +59,9 @@ def check_host(
             ssh, layout, run_report_script(ssh, layout, view, host), find_node_name(view, host)
         ),
         Topic.JOBS: lambda: check_job_directory(ssh, layout),
-        Topic.DISK_SPACE: lambda: _check_disk_space(view, host, layout),
+        Topic.DISK_SPACE: lambda: (
+            _check_backup_directory(ssh, layout) or _check_disk_space(view, host, layout)
+        ),
     }
     pending = list(checks)
     for topic, check in checks.items():
@@ -161,8 +166,9 @@ def _check_sudo(ssh: Runner, layout: Layout) -> DoctorResult:
 
 def _check_scripts(ssh: Runner, layout: Layout, report: HostReport, node: str) -> DoctorResult:
     backup_script = layout.resolve(layout.backup_script)
+    access = _check_backup_access(ssh, layout)
     present = {
-        backup_script: check_script_executable(ssh, layout.sudo, ssh.host, backup_script).allowed,
+        backup_script: access.allowed or access.code is Refusal.DIRECTORY_UNWRITABLE,
         layout.resolve(layout.restore_script): bool(report.script),
         layout.common_tools: bool(report.tools),
     }
@@ -236,6 +242,21 @@ def check_job_directory(ssh: Runner, layout: Layout) -> DoctorResult:
                 (usage_command,),
             )
     raise make_script_error(ssh.host, completed.status, completed.stderr_text())
+
+
+def _check_backup_access(ssh: Runner, layout: Layout) -> CheckResult:
+    script, directory = layout.resolve(layout.backup_script), layout.resolve(layout.backups)
+    return check_backup_access(ssh, layout.sudo, ssh.host, script, directory)
+
+
+def _check_backup_directory(ssh: Runner, layout: Layout) -> DoctorResult | None:
+    """Return a problem if root may not write to the backup directory."""
+    if _check_backup_access(ssh, layout).code is not Refusal.DIRECTORY_UNWRITABLE:
+        return None
+    message = f"{layout.backups} is not writable."
+    return DoctorResult(
+        Topic.DISK_SPACE, DoctorCode.DIRECTORY_UNWRITABLE, message, UNWRITABLE_BACKUP_DIRECTORY_ADVICE
+    )
 
 
 def _check_disk_space(view: ClusterView, host: HostView, layout: Layout) -> DoctorResult:

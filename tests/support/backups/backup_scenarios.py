@@ -105,8 +105,8 @@ def make_backup_runner(
     **root_check: object,
 ) -> FakeRunner:
     runner = FakeRunner()
-    runner.on("test", "-x", **root_check)
-    runner.on("sh", HOST_BACKUP_DIRECTORY, out=files)
+    runner.on("sh", "etcdtui-check", **root_check)
+    runner.on("list-backups", HOST_BACKUP_DIRECTORY, out=files)
     runner.on("sh", f"{HOST_BACKUP_DIRECTORY}/snapshot_{STAMP}.db", out=verification_output)
     return runner
 

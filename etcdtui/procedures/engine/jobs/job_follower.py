@@ -11,7 +11,7 @@ from functools import partial
 from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.etcd.stderr_causes import drop_exec_status
+from etcdtui.etcd.stderr_causes import quote_failure
 from etcdtui.model.cluster.lock import get_first_run_id
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, JobWatch, Step, StepContext
@@ -20,12 +20,11 @@ from etcdtui.procedures.journal.reader import OUTPUT_TAIL_CHARS
 from etcdtui.procedures.states import StepState, UserChoice
 from etcdtui.remote.background_jobs import MAX_JOB_ID_CHARS, Job, JobState
 from etcdtui.remote.runner import Runner
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_duration
 
 NO_STATUS = -1  # Stands in for the exit code when the command was killed or its host restarted.
 MAX_PARTIAL_LINE_CHARS = 4096  # a longer incomplete line is passed on as it is
 JOB_ID_DIGEST_CHARS = 12  # hex digits of the digest at the end of a shortened job ID
-MAX_QUOTED_LINES = 3  # last lines of output in the message about a failed command
 
 
 class JobBackend(Protocol):
@@ -448,7 +447,6 @@ def describe_command_failure(step: Step, outcome: CommandOutcome) -> str:
     explanation = explain(outcome.status, outcome.output) if explain else ""
     if explanation:
         return explanation
-    lines = drop_exec_status([line for line in outcome.output.splitlines() if line.strip()])
-    last_lines = " / ".join(lines[-MAX_QUOTED_LINES:])
-    details = f": {sanitize(last_lines)}" if lines else " and no output."
+    quoted = quote_failure(outcome.output)
+    details = f": {quoted}" if quoted else " and no output."
     return f"The command on {step.host} ended with exit code {outcome.status}{details}"

@@ -521,7 +521,7 @@ class TestTakingABackup:
                 raise errors.pop()
 
         runner.on(
-            "sh",
+            "list-backups",
             HOST_BACKUP_DIRECTORY,
             out=format_file_listing(*OLD_BACKUP_LINES, *NEW_BACKUP_LINES),
             side_effect=drop,
