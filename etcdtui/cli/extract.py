@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import argparse
 import os
-import signal
 import stat
 import sys
-import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -20,6 +17,7 @@ from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_pat
 from etcdtui.cli.backup.verify import show_progress
 from etcdtui.cli.cluster import list_backup_directories
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
+from etcdtui.cli.signals import unwind_on_termination
 from etcdtui.cli.terminal_output import print_error, print_wrapped
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
@@ -83,7 +81,7 @@ def _run_extract_command(options: argparse.Namespace) -> int:
     fetch_if_missing(options.backup, options)
     source = resolve_last_to_path(options.backup, options)
     with (
-        _unwind_on_termination(),
+        unwind_on_termination(),
         open_backup(source, lambda: list_backup_directories(options, source)) as (backup, snapshot),
     ):
         _require_valid_snapshot(snapshot)
@@ -104,18 +102,6 @@ def _run_extract_command(options: argparse.Namespace) -> int:
     for note in _list_notes(report, options):
         print_wrapped(Advice("etcdtui:", sanitize(note, 2000)), sys.stderr)
     return EXIT_COMPLETE if report.document_count and not report.omissions else EXIT_INCOMPLETE
-
-
-@contextmanager
-def _unwind_on_termination() -> Iterator[None]:
-    """Make SIGTERM and SIGHUP raise an exception, so that no partial file with secrets is left behind."""
-    with ExitStack() as cleanup:
-        if threading.current_thread() is threading.main_thread():
-            for number in (signal.SIGTERM, signal.SIGHUP):
-                if signal.getsignal(number) is signal.SIG_DFL:  # nohup ignores SIGHUP
-                    signal.signal(number, lambda received, _: sys.exit(128 + received))
-                    cleanup.callback(signal.signal, number, signal.SIG_DFL)
-        yield
 
 
 def _require_valid_snapshot(snapshot: Path) -> None:

@@ -98,8 +98,10 @@ def _run_backup_command(options: argparse.Namespace) -> int:
     cluster_name = vars(options).get("cluster", "")
     failure_metrics = prometheus_metrics.format_failed_backup_metrics(cluster_name, time.time())
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
+        config = load_cluster_config(options)
+        metrics.record_start(prometheus_metrics.BACKUP_START_METRIC, config.name)
         return take_backup(
-            _override_retention(load_cluster_config(options), options.keep),
+            _override_retention(config, options.keep),
             host=options.host,
             stores=options.store,
             second_node=options.second_node,
@@ -180,7 +182,8 @@ def take_backup(
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), as_json)
         finally:  # always, so that the file never keeps the result of an earlier run
-            if metrics.path is not None:
+            is_left_to_other_run = metrics.has_other_writer and exit_code == EXIT_FAILED
+            if metrics.path is not None and not is_left_to_other_run:
                 view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
                 metrics.write(prometheus_metrics.format_backup_metrics(view, success=exit_code == EXIT_OK))
         return exit_code

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import sys
+import time
 from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
+from etcdtui.cli.signals import unwind_on_termination
 from etcdtui.cli.terminal_output import print_line
 from etcdtui.local_files import LocalFileError, write_file_atomically
 from etcdtui.model.backups.locations import Backup, Location, LocationKind
@@ -27,7 +31,12 @@ if TYPE_CHECKING:
 
 _Sample = tuple[str, float, dict[str, str]]  # metric, value and labels
 
+BACKUP_START_METRIC = "etcdtui_backup_running_since_timestamp_seconds"
+REHEARSAL_START_METRIC = "etcdtui_rehearsal_running_since_timestamp_seconds"
+
 _METRIC_HELP = {
+    BACKUP_START_METRIC: "Start of a backup run that has not ended. It stays if the run was killed.",
+    REHEARSAL_START_METRIC: "Start of a rehearsal that has not ended. It stays if that was killed.",
     "etcdtui_backup_last_proven_timestamp_seconds": "When this location's last verified backup was taken.",
     "etcdtui_backup_last_proven_size_bytes": "Size of both files of that backup.",
     "etcdtui_backup_last_proven_revision": "The etcd revision in that backup.",
@@ -79,7 +88,7 @@ def format_rehearsal_metrics(results: Sequence[RehearsalResult]) -> str:
     """Format the results of rehearsals. A rehearsal that could not run counts as failed."""
     # A series must not appear twice. If several files have the same name, a failure takes precedence.
     failed_last = sorted(results, key=lambda result: result.outcome.value != "ok")
-    unique_results = {(result.cluster, result.snapshot.name): result for result in failed_last}
+    unique_results = {(result.cluster, _clean_label(result.snapshot.name)): result for result in failed_last}
     samples: list[_Sample] = []
     for (cluster, snapshot), result in unique_results.items():
         labels = {"cluster": cluster, "snapshot": snapshot}
@@ -108,10 +117,14 @@ def _format_metrics(samples: Sequence[_Sample]) -> str:
 
     metrics = {name: Metric(name, _METRIC_HELP[name], "gauge") for name, _, _ in samples}
     for name, value, labels in samples:
-        # The name of a file may have bytes that are not UTF-8.
-        valid_labels = {label: text.encode(errors="replace").decode() for label, text in labels.items()}
-        metrics[name].add_sample(name, valid_labels, value)
+        metrics[name].add_sample(name, {label: _clean_label(text) for label, text in labels.items()}, value)
     return generate_latest(SimpleNamespace(collect=metrics.values)).decode()
+
+
+def _clean_label(text: str) -> str:
+    """The name of a file may have control characters, and bytes that are not UTF-8."""
+    lines = text.encode(errors="replace").decode().split("\n")  # the format escapes only that one
+    return "\n".join(sanitize(line, 1000) for line in lines)
 
 
 def write_metrics_file(path: Path, content: str) -> None:
@@ -127,20 +140,50 @@ class MetricsFile:
     """Writer for an optional metrics file.
 
     ``failure_content`` is written if the command ends without a result, so that the file does not keep the
-    result of an earlier run.
+    result of an earlier run. If it ``has_other_writer``, that run is still going on and will write its own.
     """
 
     def __init__(self, path: Path | None, failure_content: str) -> None:
         self.path = path
         self._failure_content = failure_content
         self._written = False
+        self._cleanup = ExitStack()
+        self.has_other_writer = False
 
     def __enter__(self) -> Self:
+        self._cleanup.enter_context(unwind_on_termination())
         return self
 
     def __exit__(self, *_: object) -> None:
-        if not self._written:
-            self.write(self._failure_content)
+        with self._cleanup:
+            if not (self._written or self.has_other_writer):
+                self.write(self._failure_content)
+
+    def record_start(self, metric: str, cluster: str) -> None:
+        """Add ``metric`` to the last result, so that a run that is killed or hangs leaves a trace."""
+        earlier = self._lock_and_read()
+        # The start of a killed run stays, so that its alert lasts until a run ends.
+        if self.path is None or self.has_other_writer or f"# TYPE {metric} " in earlier:
+            return
+        with suppress(LocalFileError):  # writing the result reports that
+            start = _format_metrics([(metric, time.time(), {"cluster": cluster})])
+            write_metrics_file(self.path, start + earlier)
+            self._lock_and_read()  # it is a new file
+
+    def _lock_and_read(self) -> str:
+        """Return the file's text, and keep it locked for as long as this run lasts."""
+        if self.path is None or not os.path.isfile(self.path):
+            return ""
+        text = ""
+        try:
+            file = self._cleanup.enter_context(self.path.open(encoding="utf-8", errors="replace"))
+            text = file.read()
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            self.has_other_writer = True
+        except OSError:  # not every file system has locks
+            pass
+        return text
 
     def write(self, content: str) -> None:
         """Write the file. A failure is printed, but does not affect the exit code."""

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import argparse
 import json
-import signal
 import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -19,6 +17,7 @@ from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, name_cluster_of, re
 from etcdtui.cli.backup.verify_text import OUTCOME_SYMBOLS, format_check
 from etcdtui.cli.cluster import list_backup_directories
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
+from etcdtui.cli.signals import catch_signals
 from etcdtui.cli.terminal_output import ColouredText, print_line, print_wrapped
 from etcdtui.errors import Cancelled, ConfigError, DamagedBackup, EtcdTuiError
 from etcdtui.guidance.step_text import commands_to_json
@@ -64,8 +63,10 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
     from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
     from etcdtui.procedures.backup.rehearsal import make_rejected_result
 
-    failure_metrics = prometheus_metrics.format_failed_rehearsal_metrics(vars(options).get("cluster", ""))
+    cluster_name = vars(options).get("cluster", "")
+    failure_metrics = prometheus_metrics.format_failed_rehearsal_metrics(cluster_name)
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
+        metrics.record_start(prometheus_metrics.REHEARSAL_START_METRIC, cluster_name)
         names = name_cluster_of(options.what, options)
         try:
             fetch_if_missing(options.what, options)
@@ -106,7 +107,7 @@ def rehearse_backups(
 
     results: list[RehearsalResult] = []
     stop = threading.Event()
-    with _stop_on_signals(stop):
+    with catch_signals(lambda _: stop.set()):  # after any other kind of exit, the reaper cleans up
         for path, display_path, error in _find_snapshots(source, get_directories):
             try:
                 if error:
@@ -173,20 +174,6 @@ def _find_snapshots(
         except EtcdTuiError as error:
             path = match.snapshot_path or match.directory
             yield path, path, error
-
-
-@contextmanager
-def _stop_on_signals(stop: threading.Event) -> Iterator[None]:
-    """Set ``stop`` on Ctrl-C, SIGTERM or SIGHUP. After any other kind of exit, the reaper cleans up."""
-    signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    previous_handlers = {
-        signal_number: signal.signal(signal_number, lambda *_: stop.set()) for signal_number in signals
-    }
-    try:
-        yield
-    finally:
-        for signal_number, handler in previous_handlers.items():
-            signal.signal(signal_number, handler)
 
 
 def _make_progress_printer(as_json: bool) -> RehearsalProgress:

@@ -25,6 +25,7 @@ from typing import Protocol, TextIO
 from etcdtui.advice_text import Advice, attach_command, list_commands
 from etcdtui.cli.runs.dry_run import obstacles_to_json
 from etcdtui.cli.runs.run_lines import RunPrinter
+from etcdtui.cli.signals import catch_signals
 from etcdtui.cli.terminal_output import is_terminal, print_line, print_wrapped
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.next_step import NextStep, NextStepKind
@@ -151,7 +152,7 @@ class Console:
 
     @contextmanager
     def handle_signals(self) -> Iterator[Sequence[int]]:
-        """Cancel the run on Ctrl-C or SIGTERM, and detach from it on a second signal.
+        """Cancel the run on Ctrl-C, SIGTERM or SIGHUP, and detach from it on a second signal.
 
         Yields the list of signals received so far. If the procedure is only watched, the first signal
         detaches, because a script that would leave the cluster half changed must not be stopped without
@@ -159,28 +160,24 @@ class Console:
         """
         received_signals: list[int] = []
 
-        def on_signal(signal_number: int, frame: object) -> None:
-            if self.engine is None:
-                return
-            if signal_number == signal.SIGINT and self._optional_step:
+        def on_signal(signal_number: int) -> None:
+            if self.engine is not None and signal_number == signal.SIGINT and self._optional_step:
                 self.engine.answer(UserAnswer(UserChoice.NO, step=self._optional_step))
                 self._optional_step = ""
                 return
             received_signals.append(signal_number)
-            if len(received_signals) == 1 and not self._is_watch_only:
-                self.engine.cancel()
-            else:
-                self.engine.leave()
+            self.obey_signals(received_signals)
 
-        previous_handlers = {
-            signal_number: signal.signal(signal_number, on_signal)
-            for signal_number in (signal.SIGINT, signal.SIGTERM)
-        }
-        try:
+        with catch_signals(on_signal):
             yield received_signals
-        finally:
-            for signal_number, handler in previous_handlers.items():
-                signal.signal(signal_number, handler)
+
+    def obey_signals(self, signals: Sequence[int]) -> None:
+        if self.engine is None or not signals:
+            return
+        if len(signals) == 1 and not self._is_watch_only:
+            self.engine.cancel()
+        else:
+            self.engine.leave()
 
     @property
     def _is_watch_only(self) -> bool:
@@ -273,6 +270,7 @@ def run_headless(
 
     with console.handle_signals() as signals:
         console.engine = start_engine(console.procedure, emit)
+        console.obey_signals(signals)  # those that arrived during the start
         started.set()
         while not console.finished_event.wait(0.5):
             pass

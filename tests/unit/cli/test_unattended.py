@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -227,9 +228,26 @@ def test_ctrl_c_leaves_the_restore_script_running(tmp_path):
     assert not jobs.cancelled
 
 
-def test_ctrl_c_cancels_the_running_step(tmp_path):
+@pytest.fixture
+def set_hangup_handler():
+    previous = signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    yield partial(signal.signal, signal.SIGHUP)
+    signal.signal(signal.SIGHUP, previous)
+
+
+@pytest.mark.parametrize(("handler", "count"), [(signal.SIG_DFL, 1), (signal.SIG_IGN, 0)])
+def test_hangup_counts_once_and_not_at_all_under_nohup(set_hangup_handler, handler, count):
+    set_hangup_handler(handler)
+    with Console(make_procedure(make_job_step()), out=io.StringIO()).handle_signals() as received:
+        signal.raise_signal(signal.SIGHUP)
+        signal.raise_signal(signal.SIGHUP)
+    assert len(received) == count and signal.getsignal(signal.SIGHUP) is handler
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+def test_signal_cancels_the_running_step(tmp_path, set_hangup_handler, number):
     def work(context: StepContext, report: Reporter) -> CheckResult:
-        os.kill(os.getpid(), signal.SIGINT)
+        os.kill(os.getpid(), number)
         assert report.cancelled.wait(WAIT_TIMEOUT)
         raise NotAllowed("stopped")
 
