@@ -7,13 +7,16 @@ program.
 
 from __future__ import annotations
 
+import atexit
 import base64
 import contextlib
 import os
+import tempfile
 import threading
 from datetime import UTC, datetime
+from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 from urllib.parse import quote, urlsplit
 
 from kubernetes import client, config
@@ -43,6 +46,7 @@ _LOAD_LOCK = threading.Lock()
 """The library shares its temporary certificate files between threads before it has written them."""
 
 _IMPERSONATION_HEADERS = {"as": "Impersonate-User", "as-uid": "Impersonate-Uid"}
+_OWN_DESCRIPTORS = "/proc/self/fd"  # only Linux can open an unnamed file again
 _IN_CLUSTER_SOURCE = "the service account of this pod"
 _POD_NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
@@ -109,6 +113,9 @@ def _fill_in_settings(
     else:
         for key in ("exec", "auth-provider"):
             user.pop(key, None)
+    directory = _choose_certificate_directory(cluster, user)
+    if directory and os.path.isdir(_OWN_DESCRIPTORS):
+        _move_data_to_unnamed_files(directory, cluster, user)
     loader = kube_config.KubeConfigLoader(
         {
             "contexts": [{"name": "context", "context": {"cluster": "cluster", "user": "user"}}],
@@ -116,7 +123,7 @@ def _fill_in_settings(
             "users": [{"name": "user", "user": user}],
         },
         active_context="context",
-        temp_file_path=_choose_certificate_directory(cluster, user),
+        temp_file_path=directory,
     )
     with _LOAD_LOCK:
         loader.load_and_set(settings)
@@ -168,6 +175,25 @@ def _choose_context(merged: Kubeconfig, context: str | None, paths: str) -> dict
 def get_proxy(settings: Any) -> Proxy | None:
     """Return the proxy that leads to the API, if there is one."""
     return getattr(settings, "chosen_proxy", None)
+
+
+def _move_data_to_unnamed_files(directory: str, *entries: dict[str, Any]) -> None:
+    """The library's own files for certificates and keys would stay behind if etcdtui is killed."""
+    for entry in entries:
+        for key in ("certificate-authority", "client-certificate", "client-key"):
+            if data := entry.pop(f"{key}-data", None):
+                file = _write_unnamed_file(directory, base64.b64decode(data))
+                entry[key] = f"{_OWN_DESCRIPTORS}/{file.fileno()}"
+
+
+@cache
+def _write_unnamed_file(directory: str, content: bytes) -> IO[bytes]:
+    """The cache keeps it open, because each new connection reads it again."""
+    file = tempfile.TemporaryFile(dir=directory)  # noqa: SIM115
+    file.write(content)
+    file.flush()
+    atexit.register(file.close)
+    return file
 
 
 def _choose_certificate_directory(*entries: dict[str, Any]) -> str | None:
