@@ -464,7 +464,9 @@ class ClusterState:
         with self._lock:
             self._own_locations |= {location}
 
-    def record_listing(self, location: Location, copies: tuple[BackupCopy, ...]) -> None:
+    def record_listing(
+        self, location: Location, copies: tuple[BackupCopy, ...], search_gap: str = ""
+    ) -> None:
         """Record the backups in a location. The listener is not notified if nothing has changed."""
         with self._lock:
             listing = self._locations.get(location, LocationView(location))
@@ -473,7 +475,7 @@ class ClusterState:
             if is_unchanged and listing.copies.value is not None:
                 copies = listing.copies.value
             self._locations[location] = replace(
-                listing, copies=listing.copies.with_value(copies, self.clock())
+                listing, copies=listing.copies.with_value(copies, self.clock()), search_gap=search_gap
             )
         if not is_unchanged:
             # Fill the cache in this thread, so that the UI does not have to.

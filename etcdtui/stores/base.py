@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,8 +19,11 @@ from etcdtui.text import sanitize
 STALL_TIMEOUT = 60.0
 """Seconds without a byte from a store after which it counts as stalled."""
 
-_OBJECT_NAME_PATTERN = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*(?:/[A-Za-z0-9_][A-Za-z0-9._-]*)*")
+TOP_DIRECTORY = "."
+"""The directory of the objects that are in none."""
 
+OWN_NAME_PATTERN = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*(?:/[A-Za-z0-9_][A-Za-z0-9._-]*)*")
+"""The names that etcdtui gives to objects, which every store accepts."""
 
 MAX_LISTED_FILES = 100_000
 """The most files to list in a store, which is enough for 30,000 backups."""
@@ -38,6 +41,10 @@ class StoreFull(StoreFault):
     """The store has no space left, or limits the object size."""
 
 
+class TooManyFiles(StoreFault):
+    """A listing has exceeded its limit."""
+
+
 class DigestMismatch(StoreFault):
     """The stored object differs from the uploaded file."""
 
@@ -47,12 +54,14 @@ class StoreObjectInfo:
     """An object in a store, with its ``size`` in bytes.
 
     ``modified`` (epoch seconds) and ``digest`` (SHA-256 in hex) are None if the store does not report them.
+    ``archived_as`` is the storage class of a listed object that cannot be read until it is restored.
     """
 
     name: str
     size: int
     modified: float | None = None
     digest: str | None = None
+    archived_as: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +86,7 @@ class UploadedFile:
 class BackupStore(Protocol):
     """A store outside the cluster. It is not thread-safe.
 
-    Object names are relative paths separated by ``/`` (see ``check_object_name``). Every method can raise
+    Object names are relative paths separated by ``/`` (see ``is_readable_name``). Every method can raise
     StoreFault, AuthFailed, Forbidden, NotFound, TlsFailed, Unreachable and their subclasses. Methods that
     take ``cancelled`` also raise Cancelled.
     """
@@ -106,8 +115,14 @@ class BackupStore(Protocol):
     ) -> None:
         """Upload ``file`` completely or not at all. Raises NotAllowed rather than overwrite an object."""
 
-    def list(self, under: str = "") -> Sequence[StoreObjectInfo]:
-        """List all objects below the configured prefix, or only those in the directory ``under``."""
+    def list(
+        self, under: str = "", limit: int | None = None, on_unreadable: Callable[[str], None] | None = None
+    ) -> Sequence[StoreObjectInfo]:
+        """List all objects below the configured prefix, or only those in the directory ``under``.
+
+        Raises TooManyFiles beyond ``limit``. With ``on_unreadable``, a path that cannot be read is passed
+        to that, and is no error.
+        """
 
     def stat(self, name: str) -> StoreObjectInfo | None:
         """Return the metadata of one object, or None if it does not exist."""
@@ -198,7 +213,7 @@ def _verify_stored_object(
     if stored is None:
         raise StoreFault(
             f"{store.name} accepted {item.name}, but the object is not there.",
-            "Check the store's own log. The local copy is kept.",
+            "Check the store's own log, and any rule that moves or removes new files.",
         )
     if stored.size != size:
         raise DigestMismatch(f"{item.name} has {stored.size} bytes in {store.name}, but {size} here.")
@@ -284,19 +299,20 @@ def read_file_blocks(
             meter.update(bytes_read)
 
 
-def check_file_count(store_name: str, count: int) -> None:
-    """Raise StoreFault if a location has too many files to be used for backups."""
-    if count > MAX_LISTED_FILES:
-        raise StoreFault(
-            f"The backups in {store_name} cannot be listed: it holds more than {MAX_LISTED_FILES} files.",
+def check_file_count(store_name: str, count: int, limit: int | None) -> None:
+    """Raise TooManyFiles beyond ``limit``, or if a location has too many files to be used for backups."""
+    limit = limit or MAX_LISTED_FILES
+    if count > limit:
+        raise TooManyFiles(
+            f"The backups in {store_name} cannot be listed: it holds more than {limit} files.",
             "Give the backups their own repository, bucket or directory.",
             retryable=False,
         )
 
 
 def check_object_name(name: str) -> str:
-    """Return ``name`` if every store accepts it as an object name. Raises ConfigError."""
-    if len(name) > 900 or not _OBJECT_NAME_PATTERN.fullmatch(name):
+    """Return ``name`` if every store accepts it for a new object. Raises ConfigError."""
+    if len(name) > 900 or not OWN_NAME_PATTERN.fullmatch(name):
         raise ConfigError(
             f"{sanitize(name)!r} is not a valid object name.",
             "Use only letters, digits, '.', '_' and '-', with '/' between parts. "
@@ -305,10 +321,22 @@ def check_object_name(name: str) -> str:
     return name
 
 
+def is_readable_name(name: str) -> bool:
+    """Return whether an object, whoever has named it, is visible and lies within its store."""
+    parts = name.split("/")
+    return name.isprintable() and "\\" not in name and all(part and part[0] != "." for part in parts)
+
+
+def resolve_object_name(name: str) -> str:
+    """Return an object's name without ``TOP_DIRECTORY``. Raises ConfigError."""
+    name = name.removeprefix(f"{TOP_DIRECTORY}/")
+    return name if is_readable_name(name) else check_object_name(name)
+
+
 def make_upload_cancelled_error(name: str, store_name: str) -> Cancelled:
     return Cancelled(
         f"The upload of {name} to {store_name} was stopped.",
-        "The local copy is kept and can be uploaded again.",
+        "Upload it again when it suits you. The local copy is kept.",
     )
 
 
@@ -335,7 +363,7 @@ def read_secret_variable(environ: Mapping[str, str], variable: str | None, store
 
 def _delete_corrupt_object(store: BackupStore, name: str) -> str:
     """Delete an object that did not match after its upload, and return a hint that says how that went."""
-    advice = f"The local copy is kept. If this happens again, do not rely on {store.name}."
+    advice = f"Upload it again. If this happens again, do not rely on {store.name}."
     try:
         store.delete(name)
     except EtcdTuiError as exc:

@@ -8,14 +8,13 @@ import os
 import stat
 import sys
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from platformdirs.unix import Unix
 
-from etcdtui.advice_text import Advice
-from etcdtui.errors import ConfigError, NotFound
+from etcdtui.errors import NotFound
 from etcdtui.local_files import (
     BLOCK_BYTES,
     PART_SUFFIX,
@@ -38,9 +37,11 @@ from etcdtui.stores.base import (
     StoreObjectInfo,
     check_file_count,
     check_object_name,
+    is_readable_name,
     make_name_taken_error,
     make_upload_cancelled_error,
     read_file_blocks,
+    resolve_object_name,
 )
 from etcdtui.stores.mounts import require_mounted
 from etcdtui.text import sanitize
@@ -107,7 +108,7 @@ class DirectoryStore:
         cancelled: CancelEvent | None = None,
     ) -> None:
         """Upload a file. An interrupted upload starts again from the beginning."""
-        target = self._get_object_path(name)
+        target = self._directory / check_object_name(name)
         with self._convert_errors(f"{name} cannot be written"), self._create_directories(target.parent):
             size = file.stat().st_size
             require_free_space(target.parent, size)
@@ -137,28 +138,40 @@ class DirectoryStore:
                         partial_file.discard()
                     raise
 
-    def list(self, under: str = "") -> list[StoreObjectInfo]:
-        """List the objects. Files outside ``under`` need not be readable.
+    def list(
+        self, under: str = "", limit: int | None = None, on_unreadable: Callable[[str], None] | None = None
+    ) -> list[StoreObjectInfo]:
+        """List the objects. Files outside ``under`` need not be readable."""
 
-        Names that are not valid in a store, such as those of copied directories, are skipped.
-        """
+        def on_error(error: OSError) -> None:
+            if isinstance(error, FileNotFoundError):
+                return
+            if on_unreadable is None:
+                raise error
+            on_unreadable(os.path.relpath(error.filename, self._directory))
+
         files: list[StoreObjectInfo] = []
         with self._convert_errors("it cannot be listed"):
             self._check_available()
             top = self._get_object_path(under) if under else self._directory
-            for directory, subdirectories, names in os.walk(top, onerror=_raise_unless_missing):
-                # Assigning in place makes os.walk skip hidden directories and visit the others in order.
+            for directory, subdirectories, names in os.walk(top, onerror=on_error):
+                # Assigning in place makes os.walk skip the file system's own directories, such as #recycle.
                 subdirectories[:] = sorted(
-                    subdirectory for subdirectory in subdirectories if not subdirectory.startswith(".")
+                    name for name in subdirectories if name[0] not in ".#@$" and name != "lost+found"
                 )
-                check_file_count(self._name, len(files))
+                check_file_count(self._name, len(files) + len(names), limit)
                 for name in sorted(names):
                     path = Path(directory, name)
-                    with contextlib.suppress(FileNotFoundError, ConfigError):
-                        object_name = check_object_name(path.relative_to(self._directory).as_posix())
+                    object_name = path.relative_to(self._directory).as_posix()
+                    if not is_readable_name(object_name):
+                        continue
+                    try:
                         file_stat = path.lstat()
-                        if stat.S_ISREG(file_stat.st_mode) and not name.endswith(PART_SUFFIX):
-                            files.append(StoreObjectInfo(object_name, file_stat.st_size, file_stat.st_mtime))
+                    except OSError as error:
+                        on_error(error)
+                        continue
+                    if stat.S_ISREG(file_stat.st_mode) and not name.endswith(PART_SUFFIX):
+                        files.append(StoreObjectInfo(object_name, file_stat.st_size, file_stat.st_mtime))
         return files
 
     def stat(self, name: str) -> StoreObjectInfo | None:
@@ -184,7 +197,9 @@ class DirectoryStore:
             try:
                 fd = os.open(self._get_object_path(name), os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
             except FileNotFoundError as exc:
-                raise NotFound(f"{self._name} has no {name}.") from exc
+                raise NotFound(
+                    f"{self._name} has no {name}.", "Use another location or another backup."
+                ) from exc
             try:
                 if sys.platform == "linux":
                     os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
@@ -204,14 +219,14 @@ class DirectoryStore:
                 sync_directory(path.parent)
 
     def _get_object_path(self, name: str) -> Path:
-        return self._directory / check_object_name(name)
+        return self._directory / resolve_object_name(name)
 
     def _check_available(self) -> None:
         """Raise StoreFault unless the directory exists and its share, if it has one, is mounted."""
         if not self._directory.is_dir():
             raise StoreFault(
                 f"{self._name} is unavailable: there is no directory {self._directory}.",
-                "Mount the share, or create the directory. The local copy is kept.",
+                "Mount the share, or create the directory.",
             )
         require_mounted(self._name, self._directory, self._state_directory)
         if self._mount_point is None:
@@ -222,13 +237,13 @@ class DirectoryStore:
             raise StoreFault(
                 f"{self._name} is unavailable: nothing is mounted at {self._mount_point}.",
                 "Mount the share. If it is mounted further up, set that directory in clusters.toml, like "
-                'mounted = "/mnt/nas". The local copy is kept.',
+                'mounted = "/mnt/nas".',
             )
         if not Path(os.path.realpath(self._directory)).is_relative_to(mount_point):
             raise StoreFault(
                 f"{self._name} is unavailable: {self._directory} is not under the mount point "
                 f"{self._mount_point}.",
-                "Correct path or mounted in clusters.toml. The local copy is kept.",
+                "Correct path or mounted in clusters.toml.",
             )
 
     @contextlib.contextmanager
@@ -268,9 +283,4 @@ class DirectoryStore:
 
     def _make_fault(self, error: LocalFileError) -> StoreFault:
         error_class = StoreFull if error.disk_full else StoreFault
-        return error_class(f"{self._name}: {error.message}", Advice(error.hint, "The local copy is kept."))
-
-
-def _raise_unless_missing(error: OSError) -> None:
-    if not isinstance(error, FileNotFoundError):
-        raise error
+        return error_class(f"{self._name}: {error.message}", error.hint)

@@ -48,7 +48,11 @@ _NEXUS_PRIVILEGE_BY_METHOD = {"GET": "read", "HEAD": "read", "PUT": "edit", "DEL
 _NETRC_HINT = (
     "Each entry is: machine HOST login USER password PASSWORD. You must own the file, with mode 0600."
 )
-_LOCAL_COPY_HINT = "The local copy is kept and can be uploaded again."
+SILENT_SERVER_HINT = "Check that the store's server is running, and this machine's VPN, firewall and proxy."
+DROPPED_CONNECTION_HINT = (
+    "Try again. If this happens again, check the log of the store's server, and the timeouts and size limits "
+    "of any proxy in front of it."
+)
 
 
 class _UploadSocket(ssl.SSLSocket):
@@ -273,16 +277,19 @@ def make_transport_error(
 def _convert_transport_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiError | None:
     match exc:
         case urllib3.exceptions.NameResolutionError():
-            return NameNotResolved(f"{error_prefix}: {host} does not resolve.", _LOCAL_COPY_HINT)
+            return NameNotResolved(
+                f"{error_prefix}: {host} does not resolve.",
+                "Correct the store's address in clusters.toml, or check this machine's DNS and VPN.",
+            )
         case urllib3.exceptions.NewConnectionError():
             return ConnectionRefused(
                 f"{error_prefix}: the connection to {host} failed: {_describe_root_cause(exc)}.",
-                _LOCAL_COPY_HINT,
+                "Start the store's server, or check its address and your network.",
             )
         case (
             urllib3.exceptions.ConnectTimeoutError() | urllib3.exceptions.ReadTimeoutError() | TimeoutError()
         ):
-            return TimedOut(f"{error_prefix}: {host} does not answer.", _LOCAL_COPY_HINT)
+            return TimedOut(f"{error_prefix}: {host} does not answer.", SILENT_SERVER_HINT)
         case urllib3.exceptions.SSLError() | ssl.SSLError():
             return _make_tls_error(error_prefix, host, exc)
         case (
@@ -292,17 +299,21 @@ def _convert_transport_error(error_prefix: str, host: str, exc: Exception) -> Et
             | ConnectionError()
         ):
             if isinstance(find_root_cause(exc), TimeoutError):
-                return TimedOut(f"{error_prefix}: {host} stopped accepting data.", _LOCAL_COPY_HINT)
-            return ConnectionDropped(f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT)
+                return TimedOut(f"{error_prefix}: {host} stopped accepting data.", DROPPED_CONNECTION_HINT)
+            return ConnectionDropped(
+                f"{error_prefix}: {host} closed the connection early.", DROPPED_CONNECTION_HINT
+            )
         case urllib3.exceptions.HTTPError():
-            return Unreachable(f"{error_prefix}: {sanitize(str(exc), 200)}.", _LOCAL_COPY_HINT)
+            return Unreachable(f"{error_prefix}: {sanitize(str(exc), 200)}.", SILENT_SERVER_HINT)
     return None
 
 
 def _make_tls_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiError:
     cause = find_root_cause(exc)
     if isinstance(cause, ssl.SSLEOFError | ssl.SSLZeroReturnError | ConnectionError):
-        return ConnectionDropped(f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT)
+        return ConnectionDropped(
+            f"{error_prefix}: {host} closed the connection early.", DROPPED_CONNECTION_HINT
+        )
     if isinstance(cause, ssl.SSLCertVerificationError):
         problem = f"the certificate of {host} was rejected"
     else:
@@ -336,10 +347,10 @@ def make_status_error(
     message = f"{error_prefix}: {store_name} answers {status}{detail_note}."
     server_text = f"{reason} {body}".lower()  # Nexus has no codes for its reasons
     if status == 507 or "no space left on device" in server_text:
-        return StoreFull(message, f"The store is full. Free up space there. {_LOCAL_COPY_HINT}")
+        return StoreFull(message, "The store is full. Free up space there.")
     may_be_read_only = status >= 400 and status not in (401, 404, 407)  # a login page can have any words
     if may_be_read_only and ("read-only" in server_text or "read only" in server_text):
-        hint = f"The store is read-only. Check its deployment policy and its disk. {_LOCAL_COPY_HINT}"
+        hint = "The store is read-only. Check its deployment policy and its disk."
         return StoreFault(message, hint, retryable=status >= 500)
     match status:
         case 400 if "content type" in server_text:
@@ -379,8 +390,14 @@ def make_status_error(
         case 301 | 302 | 303 | 307 | 308:
             location = (headers or {}).get("Location", "")
             return ConfigError(message, _suggest_redirect_remedy(repository_url, request_url, location))
+        case 408 | 429:
+            return StoreFault(message, "Try again later, or raise the limits of the store or of its proxy.")
+        case 502 | 503 | 504:
+            return StoreFault(
+                message, "Start the store's server, or wait until it has started or is less busy."
+            )
         case _ if status >= 500:
-            return StoreFault(message, f"The server has an internal problem. {_LOCAL_COPY_HINT}")
+            return StoreFault(message, "The server has an internal problem. Check its log and its disk.")
     return StoreFault(message, "Check the server's log.", retryable=False)
 
 

@@ -32,7 +32,7 @@ def require_mounted(store_name: str, directory: Path, state_directory: Path | No
             if point in sources:
                 raise StoreFault(
                     f"{store_name} is unavailable: nothing is mounted at {point}.",
-                    f"Mount the share, or remove it from {sources[point]}. The local copy is kept.",
+                    f"Mount the share, or remove it from {sources[point]}.",
                 )
     if state_directory is None:
         return
@@ -46,7 +46,7 @@ def require_mounted(store_name: str, directory: Path, state_directory: Path | No
         raise StoreFault(
             f"{store_name} is unavailable: nothing is mounted at {directory} any more.",
             Advice(
-                "The local copy is kept. Mount the share. If this is now an ordinary directory, run:",
+                "Mount the share. If this is now an ordinary directory, run:",
                 ShellCommand(shlex.join(("rmdir", str(record)))),
             ),
         )

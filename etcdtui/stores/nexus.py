@@ -6,7 +6,7 @@ import contextlib
 import json
 import os
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from email.utils import parsedate_to_datetime
@@ -23,9 +23,11 @@ from etcdtui.stores.base import (
     StoreObjectInfo,
     check_file_count,
     check_object_name,
+    is_readable_name,
     make_name_taken_error,
     make_upload_cancelled_error,
     read_file_blocks,
+    resolve_object_name,
 )
 from etcdtui.stores.server_address import check_server_url
 
@@ -118,6 +120,7 @@ class NexusStore:
         cancelled: CancelEvent | None = None,
     ) -> None:
         """Upload a file in one streamed PUT. The server discards interrupted uploads."""
+        check_object_name(name)
         error_prefix = f"{name} cannot be uploaded to {self._name}"
         size = file.stat().st_size
         body = read_file_blocks(
@@ -155,7 +158,9 @@ class NexusStore:
             raise make_name_taken_error(self._name, name) from cause
         self._uploaded_names.add(name)
 
-    def list(self, under: str = "") -> list[StoreObjectInfo]:
+    def list(
+        self, under: str = "", limit: int | None = None, on_unreadable: Callable[[str], None] | None = None
+    ) -> list[StoreObjectInfo]:
         """List the objects. This needs Nexus, because plain HTTP servers cannot list their contents."""
         error_prefix = f"The backups in {self._name} cannot be listed"
         files: list[StoreObjectInfo] = []
@@ -163,7 +168,7 @@ class NexusStore:
         token: str | None = ""  # empty for the first page, and None after the last
         asset_count = 0  # includes files of other users, which have to be read too
         while token is not None:
-            check_file_count(self._name, asset_count)
+            check_file_count(self._name, asset_count, limit)
             query = {"repository": self._repository}
             if token:
                 query["continuationToken"] = token
@@ -171,7 +176,8 @@ class NexusStore:
             if response is None:
                 raise StoreFault(
                     f"{error_prefix}: it does not respond like Nexus.",
-                    "It can only be written to.",
+                    "Check that its url has the form https://HOST/repository/NAME. Another kind of server "
+                    "only takes uploads, so mount it and use a directory store.",
                     retryable=False,
                 )
             asset_count += len(response.get("items") or ())
@@ -241,11 +247,11 @@ class NexusStore:
         )
 
     def _get_object_url(self, name: str) -> str:
-        return f"{self._base_url}/{quote(self._prefix + check_object_name(name))}"
+        return f"{self._base_url}/{quote(self._prefix + resolve_object_name(name))}"
 
     def _search_digest(self, name: str) -> str | None:
         """Return the SHA-256 from the Nexus search, or None without Nexus or if it is not indexed yet."""
-        path = self._prefix + name
+        path = self._prefix + resolve_object_name(name)
         # Only an object that was just uploaded is worth waiting for. No delay follows the last attempt.
         delays = _INDEXING_DELAYS if name in self._uploaded_names else ()
         for delay in (*delays, None):
@@ -285,10 +291,8 @@ class NexusStore:
     def _parse_asset(self, name: str, asset: dict[str, Any]) -> StoreObjectInfo | None:
         """Return the metadata of a listed asset, or None if its name is invalid or it no longer exists."""
         size = asset.get("fileSize")  # missing in older versions
-        try:
-            check_object_name(name)
-        except ConfigError:
-            return None  # not a name that etcdtui creates
+        if not is_readable_name(name):
+            return None
         if not isinstance(size, int):
             return self.stat(name)
         checksum = (asset.get("checksum") or {}).get("sha256")

@@ -33,7 +33,7 @@ def require_private(store: BackupStore, directory: str) -> None:
         raise NotAllowed(
             f"Everybody can read {store.name}, and a backup contains all of the cluster's secrets. "
             "It was not uploaded.",
-            f"{advise_on_public_store(store)} The local copy is kept.",
+            advise_on_public_store(store),
             code=Refusal.UNSAFE_FILE,
         )
 

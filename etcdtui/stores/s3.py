@@ -9,6 +9,7 @@ import hashlib
 import importlib
 import importlib.util
 import io
+import shlex
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import (
     Cancelled,
     ConfigError,
@@ -28,14 +30,18 @@ from etcdtui.local_files import BLOCK_BYTES, CancelEvent, ProgressMeter, Transfe
 from etcdtui.stores.base import (
     STALL_TIMEOUT,
     FilePath,
+    StoreFault,
     StoreObjectInfo,
     check_file_count,
     check_object_name,
     compute_object_digest,
+    is_readable_name,
     make_name_taken_error,
     make_upload_cancelled_error,
+    resolve_object_name,
 )
 from etcdtui.stores.server_address import check_server_url, make_ssl_context
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.network.proxies import Proxy
@@ -47,6 +53,7 @@ _MAX_PARTS = 10_000
 _CONNECT_TIMEOUT = 20.0  # seconds, also the timeout for each uploaded block
 _MAX_ATTEMPTS = 3  # for each request, with backoff
 _KMS_ALGORITHMS = ("aws:kms", "aws:kms:dsse")
+_ARCHIVE_CLASSES = ("GLACIER", "DEEP_ARCHIVE")
 _CONTENT_MISMATCH_CODES = ("BadDigest", "XAmzContentChecksumMismatch")
 
 
@@ -166,7 +173,7 @@ class S3Store:
     ) -> None:
         """Upload a file, in parts if it is large. An existing object with the same content is kept."""
         size = file.stat().st_size
-        object_args = self._make_object_args(name)
+        object_args = self._make_object_args(check_object_name(name))
         if self.stat(name) is not None:
             return self._require_same_content(name, size, digest, progress, cancelled)
         tracker = _UploadTracker(ProgressMeter(name, size, progress), cancelled or threading.Event())
@@ -197,25 +204,36 @@ class S3Store:
         except _UploadCancelled as exc:
             raise make_upload_cancelled_error(name, self._name) from exc
 
-    def list(self, under: str = "") -> list[StoreObjectInfo]:
+    def list(
+        self, under: str = "", limit: int | None = None, on_unreadable: Callable[[str], None] | None = None
+    ) -> list[StoreObjectInfo]:
         files: list[StoreObjectInfo] = []
         error_prefix = f"The backups in {self._name} cannot be listed"
         paging: dict[str, str] = {}
         prefix = f"{self._prefix}{under}/" if under else self._prefix
         while True:
             with self._convert_errors(error_prefix):
-                response = self._client.list_objects_v2(Bucket=self._bucket, Prefix=prefix, **paging)
+                list_page = functools.partial(
+                    self._client.list_objects_v2, Bucket=self._bucket, Prefix=prefix, **paging
+                )
+                response = list_page()
+                # A restored object keeps its storage class. Few compatible servers know this attribute.
+                if any(map(_get_archive_class, response.get("Contents", ()))):
+                    response = list_page(OptionalObjectAttributes=["RestoreStatus"])
             if "IsTruncated" not in response:
                 raise UnexpectedOutput(f"{error_prefix}: it does not respond like S3.", "Check the endpoint.")
             for entry in response.get("Contents", ()):
                 name = str(entry["Key"]).removeprefix(self._prefix)
-                with contextlib.suppress(ConfigError):  # not a name that etcdtui creates
+                if is_readable_name(name):
                     files.append(
                         StoreObjectInfo(
-                            check_object_name(name), entry["Size"], entry["LastModified"].timestamp()
+                            name,
+                            entry["Size"],
+                            entry["LastModified"].timestamp(),
+                            archived_as=_get_archive_class(entry),
                         )
                     )
-            check_file_count(self._name, len(files))
+            check_file_count(self._name, len(files), limit)
             token = response.get("NextContinuationToken")
             if not response["IsTruncated"] or not token:
                 return files
@@ -272,8 +290,14 @@ class S3Store:
     def open_object_at(self, name: str, start: int) -> Iterator[tuple[int, Iterator[bytes]]]:
         """Open an object at ``start``. S3 supports range requests, but compatible servers may not."""
         range_args = {"Range": f"bytes={start}-"} if start else {}
-        with self._convert_errors(f"{name} cannot be read from {self._name}"):
-            response = self._client.get_object(**self._make_object_args(name), **range_args)
+        object_args, error_prefix = self._make_object_args(name), f"{name} cannot be read from {self._name}"
+        with self._convert_errors(error_prefix):
+            try:
+                response = self._client.get_object(**object_args, **range_args)
+            except self._client.exceptions.ClientError as exc:
+                if _get_error_code(exc) != "InvalidObjectState":
+                    raise
+                raise self._make_archived_error(error_prefix, object_args, exc.response["Error"]) from exc
             body = response["Body"]
             try:
                 is_requested_range = str(response.get("ContentRange") or "").startswith(f"bytes {start}-")
@@ -282,6 +306,29 @@ class S3Store:
             finally:
                 body.close()
 
+    def _make_archived_error(
+        self, error_prefix: str, object_args: dict[str, str], error: Mapping[str, Any]
+    ) -> StoreFault:
+        storage_class = sanitize(str(error.get("StorageClass") or ""), 40)
+        options = {
+            "--endpoint-url": self._endpoint,
+            "--profile": self._profile,
+            "--region": self._region,
+            "--bucket": self._bucket,
+            "--key": object_args["Key"],
+            # S3 rejects a duration for this class, because the object stays restored.
+            "--restore-request": "{}" if storage_class == "INTELLIGENT_TIERING" else "Days=7",
+        }
+        arguments = (word for option, value in options.items() if value for word in (option, value))
+        return StoreFault(
+            f"{error_prefix}: it is archived{f' as {storage_class}' if storage_class else ''}.",
+            Advice(
+                "Use another backup, or restore each file of this one in S3, which can take hours:",
+                ShellCommand(shlex.join(("aws", "s3api", "restore-object", *arguments))),
+            ),
+            retryable=False,
+        )
+
     def delete(self, name: str) -> None:
         with (
             contextlib.suppress(NotFound),
@@ -289,8 +336,28 @@ class S3Store:
         ):
             self._client.delete_object(**self._make_object_args(name))
 
+    def describe_kept_versions(self, name: str) -> str:
+        """Say why deleting the existing object ``name`` would leave its data in the bucket, or return "".
+
+        Versions are never deleted from here: they are the owner's protection against a wrong deletion.
+        """
+        object_args = self._make_object_args(name)
+        with self._convert_errors(f"{name} cannot be looked up in {self._name}"):
+            if self._look_up_object(object_args).get("VersionId", "null") == "null":
+                return ""
+            cure = "Give the bucket a lifecycle rule that expires noncurrent versions."
+            try:
+                rules = self._client.get_bucket_lifecycle_configuration(Bucket=self._bucket).get("Rules", ())
+            except self._client.exceptions.ClientError as exc:
+                rules = ()
+                if _get_http_status(exc) != 404:
+                    cure += " If it has one, allow s3:GetLifecycleConfiguration, so that etcdtui sees it."
+        if any(_expires_versions(rule, object_args["Key"]) for rule in rules):
+            return ""
+        return f"“{self._name}” keeps pruned backups as versions, with all of their secrets. {cure}"
+
     def _make_object_args(self, name: str) -> dict[str, str]:
-        return {"Bucket": self._bucket, "Key": self._prefix + check_object_name(name)}
+        return {"Bucket": self._bucket, "Key": self._prefix + resolve_object_name(name)}
 
     def _require_same_content(
         self,
@@ -305,7 +372,7 @@ class S3Store:
         if stored is None:
             raise NotFound(
                 f"{name} was uploaded to {self._name}, but the object is not there.",
-                "Upload it again. If this happens again, check the store's own log. The local copy is kept.",
+                "Upload it again. If this happens again, check the store's own log.",
             )
         if stored.size != size:
             raise make_name_taken_error(self._name, name)
@@ -503,6 +570,26 @@ def _make_encryption_args(store_name: str, sse: str | None, kms_key_id: str | No
             "Set both, or remove sse_kms_key_id.",
         )
     return {"ServerSideEncryption": sse, "SSEKMSKeyId": kms_key_id}
+
+
+def _get_archive_class(entry: Mapping[str, Any]) -> str:
+    """Return the storage class of a listed object if it has to be restored, or else ""."""
+    is_restored = "RestoreExpiryDate" in entry.get("RestoreStatus", {})
+    storage_class = str(entry.get("StorageClass"))
+    return storage_class if storage_class in _ARCHIVE_CLASSES and not is_restored else ""
+
+
+def _expires_versions(rule: Mapping[str, Any], key: str) -> bool:
+    """Return whether a lifecycle rule removes the only version of a deleted object."""
+    conditions = rule.get("Filter", {}).get("And") or rule.get("Filter", {})
+    expiration = rule.get("NoncurrentVersionExpiration", {})
+    return (
+        rule.get("Status") == "Enabled"
+        and bool(expiration.get("NoncurrentDays"))
+        and not expiration.get("NewerNoncurrentVersions")
+        and not (conditions.get("Tag") or conditions.get("Tags"))
+        and key.startswith(conditions.get("Prefix") or rule.get("Prefix") or "")
+    )
 
 
 def _get_error_code(exc: Any) -> str:

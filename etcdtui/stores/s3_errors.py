@@ -21,10 +21,14 @@ from etcdtui.errors import (
 )
 from etcdtui.network.proxies import Proxy
 from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull
-from etcdtui.stores.http import make_status_error, make_transport_error
+from etcdtui.stores.http import (
+    DROPPED_CONNECTION_HINT,
+    SILENT_SERVER_HINT,
+    make_status_error,
+    make_transport_error,
+)
 from etcdtui.text import sanitize
 
-_LOCAL_COPY_HINT = "The local copy is kept and can be uploaded again."
 _CREDENTIALS_HINT = (
     "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or select a profile from ~/.aws/credentials."
 )
@@ -95,10 +99,10 @@ def convert_s3_errors(
         ) from exc
     except botocore.exceptions.IncompleteReadError as exc:
         raise ConnectionDropped(
-            f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT
+            f"{error_prefix}: {host} closed the connection early.", DROPPED_CONNECTION_HINT
         ) from exc
     except (botocore.exceptions.ReadTimeoutError, botocore.exceptions.ConnectTimeoutError) as exc:
-        raise TimedOut(f"{error_prefix}: {host} does not answer.", _LOCAL_COPY_HINT) from exc
+        raise TimedOut(f"{error_prefix}: {host} does not answer.", SILENT_SERVER_HINT) from exc
     except ResponseParserError as exc:
         raise UnexpectedOutput(
             f"{error_prefix}: {host} does not respond like S3.",
@@ -107,7 +111,9 @@ def convert_s3_errors(
     except (botocore.exceptions.HTTPClientError, botocore.exceptions.ConnectionError) as exc:
         inner = exc.kwargs.get("error")
         if not isinstance(inner, Exception):
-            raise ConnectionDropped(f"{error_prefix}: {sanitize(str(exc), 200)}.", _LOCAL_COPY_HINT) from exc
+            raise ConnectionDropped(
+                f"{error_prefix}: {sanitize(str(exc), 200)}.", DROPPED_CONNECTION_HINT
+            ) from exc
         # An exception that is not from urllib3 is raised as it is.
         raise make_transport_error(error_prefix, host, inner, get_proxy()) or inner from exc
     except (botocore.exceptions.BotoCoreError, ValueError) as exc:  # ValueError: the endpoint is not a URL
@@ -136,9 +142,7 @@ def make_client_error(
     if code in _HINT_BY_AUTH_ERROR:
         return AuthFailed(message, _HINT_BY_AUTH_ERROR[code])
     if code in _STORE_FULL_CODES or "no space left on device" in detail.lower():
-        return StoreFull(
-            message, f"The store is full. Free up space there, or raise the quota. {_LOCAL_COPY_HINT}"
-        )
+        return StoreFull(message, "The store is full. Free up space there, or raise the quota.")
     if code in _TOO_LARGE_CODES:
         return StoreFull(message, "The object is too large. Raise the limit in the store.", retryable=False)
     if code in _WRONG_BUCKET_CODES:
@@ -148,17 +152,17 @@ def make_client_error(
         region_hint = f"Set region = {region!r}." if region else "Check the region and the endpoint."
         return ConfigError(message, region_hint)
     if code in _CORRUPT_UPLOAD_CODES:
-        return DigestMismatch(message, f"The upload was corrupted in transit. {_LOCAL_COPY_HINT}")
-    if code in _BROKEN_TRANSFER_CODES:
-        return StoreFault(
-            message, f"The upload did not arrive in full. Check the network. {_LOCAL_COPY_HINT}"
+        return DigestMismatch(
+            message, "The upload was corrupted in transit. Upload it again, and check any proxy on the way."
         )
+    if code in _BROKEN_TRANSFER_CODES:
+        return StoreFault(message, "The upload did not arrive in full. Check the network.")
     if code.upper().startswith("KMS"):
         return StoreFault(message, f"Check sse_kms_key_id. {_KMS_HINT}", retryable=status >= 500)
     if status == 403:
         return Forbidden(message, _explain_denial(operation, sse, detail))
     if sse and operation in _UPLOAD_OPERATIONS and status in (400, 500, 501):
-        hint = f'Check that the server is set up for sse = "{sse}", and see its log. {_LOCAL_COPY_HINT}'
+        hint = f'Check that the server is set up for sse = "{sse}", and see its log.'
         return StoreFault(message, hint, retryable=status == 500)
     if status == 401:
         return AuthFailed(message, _CREDENTIALS_HINT)
@@ -166,8 +170,8 @@ def make_client_error(
         return StoreFault(message, "S3 gives no reason. Check the region and the login.", retryable=False)
     if status == 404:
         return NotFound(message, "Check the endpoint and the bucket.")
-    if status >= 500 and status != 507 and not detail:
-        hint = f"The server has an internal problem, or it is not S3. Check the endpoint. {_LOCAL_COPY_HINT}"
+    if status in (500, 501) and not detail:
+        hint = "The server has an internal problem, or it is not S3. Check its log and the endpoint."
         return StoreFault(message, hint)
     return make_status_error(store_name, error_prefix, status, detail, "", headers)
 
@@ -185,7 +189,7 @@ def _explain_denial(operation: str, sse: str | None, detail: str) -> str:
         hint = f'{causes} Check that the policy accepts sse = "{sse}"'
         return f"{hint}." if sse == "AES256" else f"{hint} with this key. {_KMS_HINT}"
     if operation == "DeleteObject":
-        return "The login lacks s3:DeleteObject, or the bucket's policy or Object Lock protects the object."
+        return "The login lacks s3:DeleteObject, or the bucket's policy denies it."
     if operation == "ListObjectsV2":
         return "The login lacks s3:ListBucket, or the bucket's policy denies it."
     return (

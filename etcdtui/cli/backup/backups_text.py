@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.terminal_output import ColouredText, Tone
-from etcdtui.text import format_number, format_short_duration, format_size, sanitize
+from etcdtui.text import format_count, format_number, format_short_duration, format_size, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.locations import Backup, Location
@@ -19,6 +20,7 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
     from etcdtui.model.cluster.storage.backup_inventory import (
         describe_outdating_event,
         describe_searched_directories,
+        describe_searched_stores,
         is_from_other_cluster,
         list_own_backups,
     )
@@ -30,7 +32,7 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
         message = f"No backup of {sanitize(view.name)} is known."
         if listing_errors:
             message = f"No backup of {sanitize(view.name)} was found in the locations that could be listed."
-        yield f"{message} {describe_searched_directories(view)}".strip()
+        yield Advice(message, describe_searched_directories(view), describe_searched_stores(view))
     rows = [("TAKEN", "AGE", "SIZE", "REVISION", "VERIFIED", "WHERE")] if view.known_backups else []
     row_tones = [(Tone.MUTED,) * len(titles) for titles in rows]
     tones_by_role = {Role.GOOD: Tone.GOOD, Role.WARN: Tone.WARN, Role.BAD: Tone.BAD, Role.MUTED: Tone.MUTED}
@@ -59,7 +61,23 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
         yield ColouredText(*zip((*aligned, locations), tones, strict=True))
     if event:
         yield ColouredText((f"The last backup is from before {event}. Take a new one.", Tone.WARN))
-    yield from (ColouredText((reason, Tone.WARN)) for reason in listing_errors)
+    gaps = [listing.search_gap for listing in view.locations if listing.search_gap and view.known_backups]
+    yield from (ColouredText((sanitize(gap, 500), Tone.MUTED)) for gap in gaps)
+    yield from (
+        ColouredText((reason, Tone.WARN)) for reason in (*_describe_unreadable(view), *listing_errors)
+    )
+
+
+def _describe_unreadable(view: ClusterView) -> Iterator[str]:
+    """Yield one message for all copies in a location that cannot be read for the same reason."""
+    stamps_by_reason: dict[tuple[Location, str], list[str]] = {}
+    for backup in view.known_backups:
+        for copy in backup.copies:
+            if copy.read_error:
+                stamps_by_reason.setdefault((copy.location, copy.read_error), []).append(backup.stamp)
+    for (location, reason), (newest, *older) in stamps_by_reason.items():
+        others = f" The same is true of {format_count(len(older), 'older backup')}." if older else ""
+        yield sanitize(f"{newest} {location.phrase} cannot be read now. {reason}{others}", 1000)
 
 
 def iter_listing_errors(view: ClusterView) -> Iterator[tuple[Location, str]]:
@@ -91,6 +109,7 @@ def backups_to_json(view: ClusterView) -> dict[str, Any]:
                 "kind": location_view.location.kind.value,
                 "listed": location_view.is_listed,
                 "problem": location_view.copies.problem.message if location_view.copies.problem else None,
+                "not_searched": location_view.search_gap or None,
             }
             for location_view in view.locations
         ],
@@ -124,7 +143,7 @@ def _backup_to_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
                 "state": copy.file_set.completeness.value,
                 "proven": copy.is_verified,
                 "encrypted": copy.encrypted,
-                "trouble": copy.manifest_error or None,
+                "trouble": copy.manifest_error or copy.read_error or None,
             }
             for copy in backup.copies
         ],

@@ -28,7 +28,7 @@ def apply_readings(copies: Iterable[BackupCopy], readings: Sequence[CopyReading]
             manifest=copy.manifest or (None if copy.manifest_error else reading.manifest),
             contents=reading.contents,
             damage=reading.damage,
-            read_error=reading.error,
+            read_error=copy.read_error or reading.error,
         )
 
     return [apply_reading(copy) for copy in copies]

@@ -91,7 +91,7 @@ class BackupCopy:
     ``file_set.host`` is the location's name, and ``file_set.directory`` is a directory or a prefix.
     ``manifest_error`` says why the manifest is invalid. If the copy is ``encrypted``, ``file_set`` has the
     original file names, without ENCRYPTED_SUFFIX, but the sizes of the encrypted files. ``contents``,
-    ``damage`` and ``read_error`` come from a ``CopyReading``.
+    ``damage`` and ``read_error`` come from a ``CopyReading``, and the latter also from a store's listing.
     """
 
     location: Location
@@ -354,10 +354,14 @@ class Backup:
 
 @dataclass(frozen=True, slots=True)
 class LocationView:
-    """A backup location with its contents at the last listing."""
+    """A backup location with its contents at the last listing.
+
+    ``search_gap`` says which part of a store was not searched for the backups of a job, and what to do.
+    """
 
     location: Location
     copies: Reading[tuple[BackupCopy, ...]] = field(default_factory=Reading)
+    search_gap: str = ""
 
     @property
     def is_listed(self) -> bool:

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.storage.backup_inventory import (
     describe_outdating_event,
     describe_searched_directories,
+    describe_searched_stores,
     find_all_pending_uploads,
     find_latest_current_backup,
     find_latest_verified_backup,
@@ -133,6 +134,7 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
         code = FindingCode.BACKUP_MISSING
         summary = describe_no_backup_found(view)
         evidence = make_rows("Hosts", describe_searched_directories(view))
+        evidence += make_rows("Stores", describe_searched_stores(view))
         if any(backup.has_both_files for backup in view.known_backups):
             evidence += make_rows("Note", "The backups that were found are from another cluster.")
     else:

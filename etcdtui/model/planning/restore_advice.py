@@ -18,6 +18,7 @@ from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.operators.operator_presence import find_lack_of_operator
 from etcdtui.model.cluster.storage.backup_inventory import (
     describe_searched_directories,
+    describe_searched_stores,
 )
 from etcdtui.model.cluster.storage.surviving_data import (
     BackupGap,
@@ -272,7 +273,7 @@ def _describe_smallest_loss(view: ClusterView, gaps: Sequence[BackupGap]) -> str
     usable_gaps = [backup_gap for backup_gap in gaps if backup_gap.comparable]
     if not usable_gaps:
         statement = qualify_missing_backup(view, "No usable backup of this cluster is known")
-        return f"{statement} {describe_searched_directories(view)}".strip()
+        return Advice(statement, describe_searched_directories(view), describe_searched_stores(view))
     # Compare by revisions, then by time. A backup whose loss in revisions is unknown comes last.
     smallest = min(
         usable_gaps,

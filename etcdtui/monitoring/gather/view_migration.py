@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.backups.locations import BackupCopy
+from etcdtui.model.backups.locations import BackupCopy, LocationView
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
@@ -129,6 +129,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(VersionFacts, "is_failing", False),
         Added(VersionFacts, "update_started_at", None),
         Added(PoolFacts, "pause_mark", ""),
+        Added(LocationView, "search_gap", ""),
         Added(ClusterView, "looping_ids", []),
         Added(ContainerInfo, "has_never_served", False),
         Added(HostInspection, "crash_before_boot", None),

@@ -34,7 +34,7 @@ def _mark_listing(listing: LocationView) -> LocationView:
     copies = listing.copies
     if copies.value:
         copies = replace(copies, value=_mark_copies(IdentityKey(copies.value)))
-    return LocationView(replace(listing.location, on_host=True), copies)
+    return replace(listing, location=replace(listing.location, on_host=True), copies=copies)
 
 
 @lru_cache(maxsize=16)  # the identity of the result is a cache key too

@@ -140,6 +140,11 @@ class DoctorCode(PublicCode):
         "a store lacks a backup that it should have",
         "Upload the backup to that store.",
     )
+    VERSIONS_KEPT = (
+        "versions-kept",
+        "a bucket keeps pruned backups as versions",
+        "Give the bucket a lifecycle rule that expires noncurrent versions.",
+    )
     WRONG_KEY = (
         "wrong-key",
         "the configured key does not decrypt the backups",
@@ -184,6 +189,7 @@ _STATE_BY_CODE = {
     DoctorCode.NOT_CONFIGURED: DoctorState.UNCONFIGURED,
     DoctorCode.REHEARSAL_MISSING: DoctorState.WARNING,
     DoctorCode.REHEARSAL_OLD: DoctorState.WARNING,
+    DoctorCode.VERSIONS_KEPT: DoctorState.WARNING,
     DoctorCode.NEEDS_WRITE: DoctorState.UNCHECKED,
     DoctorCode.NO_ANSWER: DoctorState.UNCHECKED,
 }

@@ -22,6 +22,7 @@ from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.encryption import MAX_HEADER_BYTES, can_decrypt, encrypt_sample
 from etcdtui.stores.factory import StoreConfig, open_recipients
+from etcdtui.stores.kept_versions import describe_kept_versions
 from etcdtui.stores.public_access import TEST_FILE_NAME, advise_on_public_store
 from etcdtui.text import format_count
 
@@ -104,16 +105,37 @@ def check_store(view: ClusterView, store: StoreConfig, identity: Path | None) ->
             details=(problem.message,),
         )
     elif listing is None or listing.value is None:
-        result = DoctorResult(Topic.STORE, DoctorCode.NO_ANSWER, "Listing it timed out.")
+        result = DoctorResult(
+            Topic.STORE,
+            DoctorCode.NO_ANSWER,
+            "Listing it timed out.",
+            "Check the store's server and the network to it. A share that hangs must be mounted again.",
+        )
     else:
-        copies = listing.value
+        # A job's files may have other keys and other readers than etcdtui's uploads.
+        own_prefix = f"{make_safe_name(view.storage_name)}/"
+        copies = tuple(
+            copy
+            for copy in listing.value
+            if f"{copy.file_set.directory}/".startswith(own_prefix) and not copy.read_error
+        )
         result = _check_store_writable(view, store)
         if store.encryption is None and result.code not in (
             DoctorCode.DIRECTORY_UNWRITABLE,
             DoctorCode.DISK_FULL,
         ):
             result = _check_store_private(view, store, copies) or result
-    return [result, check_encryption_key(store, identity, copies)]
+    return [result, *_check_versions(store, copies), check_encryption_key(store, identity, copies)]
+
+
+def _check_versions(config: StoreConfig, copies: tuple[BackupCopy, ...]) -> list[DoctorResult]:
+    """Return a warning if the store's retention rule frees nothing."""
+    newest = next((copy for copy in copies if copy.is_verified), None)
+    if newest is None or config.keep.is_empty:
+        return []
+    if not (warning := describe_kept_versions(config.open, newest)):
+        return []
+    return [DoctorResult(Topic.STORE, DoctorCode.VERSIONS_KEPT, "Pruning frees nothing there.", warning)]
 
 
 def _check_store_private(

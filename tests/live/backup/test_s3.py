@@ -20,6 +20,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from etcdtui.advice_text import list_commands
 from etcdtui.errors import (
     AuthFailed,
     Cancelled,
@@ -35,7 +36,10 @@ from etcdtui.errors import (
     UnexpectedOutput,
 )
 from etcdtui.local_files import BLOCK_BYTES, TransferProgress
+from etcdtui.model.backups.listing import build_backup_copies
+from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadItem, upload_and_verify
+from etcdtui.stores.cluster_listing import ClusterLister
 from etcdtui.stores.download import download_from_store
 from etcdtui.stores.public_access import require_private
 from etcdtui.stores.s3 import PART_BYTES, S3Store
@@ -175,7 +179,7 @@ def test_empty_file_can_be_uploaded(moto, tmp_path):
 def test_listing_covers_all_pages_and_only_the_prefix(moto, monkeypatch):
     injector, url, client = moto
     monkeypatch.setenv("MOTO_S3_DEFAULT_MAX_KEYS", "7")
-    keys = [f"prod/x/{i:04}" for i in range(20)] + ["test/y", "prod/odd name", "prod2", "prod/xy/z"]
+    keys = [f"prod/x/{i:04}" for i in range(20)] + ["test/y", "prod/.hidden", "prod2", "prod/xy/z"]
     for key in keys:
         client.put_object(Bucket="etcd", Key=key, Body=b"12")
     injector.requests.clear()
@@ -282,7 +286,7 @@ def test_upload_is_verified_by_reading_back_when_s3_reports_a_malformed_or_multi
         (500, "InternalError", StoreFault, "answers 500"),
         (503, "SlowDown", StoreFault, "answers 503 (SlowDown"),
         (404, "", NotFound, "Check the endpoint and the bucket"),
-        (502, "", StoreFault, "or it is not S3"),
+        (502, "", StoreFault, "Start the store"),
     ],
 )
 def test_s3_error_response_maps_to_an_error_type_and_hint(moto, small, status, code, kind, message):
@@ -496,3 +500,62 @@ def test_bucket_is_refused_only_while_its_policy_lets_everybody_read(moto):
     finally:
         client.delete_bucket_policy(Bucket="etcd")
     assert store.list() == []
+
+
+# --- versions and archives --------------------------------------------------------------------------------
+
+EXPIRY = {"Status": "Enabled", "Filter": {"Prefix": ""}, "NoncurrentVersionExpiration": {"NoncurrentDays": 7}}
+
+
+@pytest.mark.parametrize(
+    ("is_versioned", "rule", "is_reported"),
+    [
+        (False, None, False),
+        (True, None, True),
+        (True, EXPIRY, False),
+        (True, EXPIRY | {"Status": "Disabled"}, True),
+        (True, EXPIRY | {"Filter": {"Prefix": "logs/"}}, True),
+    ],
+)
+def test_versions_are_reported_unless_a_rule_expires_them(moto, small, is_versioned, rule, is_reported):
+    _, url, client = moto
+    bucket = f"etcd-{os.urandom(4).hex()}"
+    client.create_bucket(Bucket=bucket)
+    if is_versioned:
+        client.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    if rule:
+        client.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
+    store = make_store(url, bucket=bucket)
+    upload_and_verify(store, [small])
+    assert bool(store.describe_kept_versions(small.name)) is is_reported
+
+
+def test_archived_backup_is_not_usable_and_its_error_names_the_command_that_restores_it(moto):
+    _, url, client = moto
+    store, snapshot = make_store(url), "snapshot_2026-09-21_020000.db"
+    client.put_object(Bucket="etcd", Key=f"prod/{snapshot}", Body=bytes(544), StorageClass="GLACIER")
+    client.put_object(Bucket="etcd", Key="prod/static_kuberesources_2026-09-21_020000.tar.gz", Body=b"x")
+    listing = ClusterLister("prod").list_files(store, "minio")
+    location = Location(LocationKind.STORE, "minio")
+    (copy,) = listing.mark_archived(build_backup_copies(location, listing.files, {}, 0.0))
+    assert copy.is_complete and not copy.is_usable and "GLACIER" in copy.known_fault
+    with pytest.raises(StoreFault) as caught, store.open_object(f"./{snapshot}"):
+        pass
+    (command,) = list_commands(caught.value.hint)
+    assert not caught.value.retryable and f"--key prod/{snapshot} --restore-request Days=7" in command
+    client.restore_object(Bucket="etcd", Key=f"prod/{snapshot}", RestoreRequest={"Days": 7})
+    with store.open_object(snapshot) as blocks:
+        assert b"".join(blocks) == bytes(544)
+
+
+def test_object_is_archived_until_its_restore_has_finished(moto):
+    _, url, client = moto
+    client.put_object(Bucket="etcd", Key="prod/x", Body=b"x", StorageClass="DEEP_ARCHIVE")
+    store, status = make_store(url), {"IsRestoreInProgress": True}
+    # moto does not know this attribute.
+    store._client.meta.events.register(
+        "after-call.s3.ListObjectsV2", lambda parsed, **_: parsed["Contents"][0].update(RestoreStatus=status)
+    )
+    assert store.list()[0].archived_as == "DEEP_ARCHIVE"
+    status = {"IsRestoreInProgress": False, "RestoreExpiryDate": "2030-01-01"}
+    assert store.list()[0].archived_as == ""

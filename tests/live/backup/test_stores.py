@@ -183,7 +183,7 @@ def test_upload_is_verified_by_reading_back_only_if_nexus_takes_too_long_to_inde
 
 def test_nexus_listing_covers_all_pages_and_only_the_prefix(nexus, local_file):
     store, handler = nexus
-    handler.objects |= {f"prod/b{i}": b"x" * i for i in range(5)} | {"test/x": b"", "prod/odd name": b""}
+    handler.objects |= {f"prod/b{i}": b"x" * i for i in range(5)} | {"test/x": b"", "prod/.hidden": b""}
     assert [(s.name, s.size) for s in store.list()] == [(f"b{i}", i) for i in range(5)]
     assert store.list()[1].digest == hashlib.sha256(b"x").hexdigest()
     handler.objects |= {"prod/us/x": b"x", "prod/usual/x": b"x"}

@@ -154,12 +154,10 @@ def test_store_must_be_on_the_configured_mount_point(tmp_path, store_dir, monkey
 
 def test_full_share_raises_store_full(store, local_file, monkeypatch):
     def raise_disk_full(*_):
-        raise LocalFileError("/share has 1M free, and 3M are needed.", disk_full=True)
+        raise LocalFileError("/share has 1M free, and 3M are needed.", "Free up space.", disk_full=True)
 
     monkeypatch.setattr(directory, "require_free_space", raise_disk_full)
-    with pytest.raises(
-        StoreFull, match=r"nas: /share has 1M free, and 3M are needed\. The local copy is kept"
-    ):
+    with pytest.raises(StoreFull, match=r"nas: /share has 1M free, and 3M are needed\. Free up"):
         upload_and_verify(store, [UploadItem(local_file, "x", DATA_SHA256)])
 
 
@@ -168,7 +166,7 @@ def test_failed_upload_removes_the_empty_directories_it_created(
     store, store_dir, local_file, monkeypatch, existing
 ):
     def raise_disk_full(*_):
-        raise LocalFileError("/share has 1M free, and 3M are needed.", disk_full=True)
+        raise LocalFileError("/share has 1M free, and 3M are needed.", "Free up space.", disk_full=True)
 
     for name in existing:
         (store_dir / name).mkdir()
@@ -186,7 +184,7 @@ def test_failed_upload_keeps_a_directory_that_another_writer_has_used(
 ):
     def raise_disk_full(target_dir, _):
         (target_dir / "theirs").touch()
-        raise LocalFileError("/share has 1M free, and 3M are needed.", disk_full=True)
+        raise LocalFileError("/share has 1M free, and 3M are needed.", "Free up space.", disk_full=True)
 
     monkeypatch.setattr(directory, "require_free_space", raise_disk_full)
     with pytest.raises(StoreFull, match="1M free"):
@@ -222,8 +220,8 @@ def test_partial_file_from_a_crash_is_not_listed_and_is_overwritten(store, store
     assert os.listdir(store_dir) == ["x"]
 
 
-def test_files_with_invalid_object_names_are_not_listed(store, store_dir):
-    for name in ("prod/a/x", "prod/a (copy)/x", "prod/a/x (1)", "prod/ä/x", ".snapshot/x"):
+def test_hidden_files_and_unprintable_names_are_not_listed(store, store_dir):
+    for name in ("prod/a/x", "prod/a/.x", "prod/\x1b/x", ".snapshot/x", "#recycle/x"):
         (store_dir / name).parent.mkdir(parents=True, exist_ok=True)
         (store_dir / name).write_bytes(b"1")
     assert [stored.name for stored in store.list()] == ["prod/a/x"]
@@ -258,7 +256,7 @@ def test_object_corrupted_by_the_store_is_detected_and_deleted(store_dir, local_
     with pytest.raises(DigestMismatch, match=expected) as caught:
         upload_and_verify(store, [UploadItem(local_file, "x", DATA_SHA256)])
     assert store.list() == [] and caught.value.hint.startswith(
-        "It was deleted from the store. The local copy"
+        "It was deleted from the store. Upload it again"
     )
 
 
@@ -274,7 +272,7 @@ def test_corrupt_object_that_cannot_be_deleted_is_named_in_the_hint(store_dir, l
         upload_and_verify(store, [UploadItem(local_file, "prod/x", DATA_SHA256)])
     assert caught.value.hint == (
         "The corrupt object prod/x is still there (nas: prod/x cannot be deleted: Permission denied). "
-        "Delete it. The local copy is kept. If this happens again, do not rely on nas."
+        "Delete it. Upload it again. If this happens again, do not rely on nas."
     )
 
 
@@ -287,18 +285,18 @@ def test_object_missing_after_its_upload_raises_store_fault(store_dir, local_fil
 
 def test_listing_a_prefix_ignores_unreadable_sibling_directories(store, store_dir, local_file, monkeypatch):
     store.put(local_file, "prod/a/x", DATA_SHA256)
-    (store_dir / "lost+found").mkdir()
+    (store_dir / "private").mkdir()
     scandir = os.scandir
 
     def denied(path):
-        if Path(path).name == "lost+found":
+        if Path(path).name == "private":
             raise PermissionError(13, "Permission denied", str(path))
         return scandir(path)
 
     monkeypatch.setattr(os, "scandir", denied)
     assert [s.name for s in store.list("prod")] == ["prod/a/x"]
     assert store.list("pro") == []
-    with pytest.raises(StoreFault, match=r"cannot be listed: Permission denied \(.*/share/lost\+found\)"):
+    with pytest.raises(StoreFault, match=r"cannot be listed: Permission denied \(.*/share/private\)"):
         store.list()
 
 

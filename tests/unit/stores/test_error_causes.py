@@ -1,17 +1,23 @@
 """A store's error names its real cause, not one that only looks similar."""
 
+import ast
+import re
 import socket
+from pathlib import Path
 
 import pytest
 from urllib3.exceptions import ProxyError
 
-from etcdtui.errors import AuthFailed, ConfigError, NotFound
+from etcdtui.errors import AuthFailed, ConfigError, ConnectionRefused, NotFound
 from etcdtui.network.proxies import Proxy
 from etcdtui.stores import http
 from etcdtui.stores.base import StoreFull
 from etcdtui.stores.http import make_status_error, make_transport_error
 from etcdtui.stores.nexus import NexusStore
+from etcdtui.stores.s3 import S3Store
+from tests.support.aws import isolate_aws_environment
 from tests.support.http_servers import QuietHandler, serve
+from tests.support.ports import find_free_port
 from tests.support.tiers import parametrize_by_tier
 
 
@@ -19,6 +25,45 @@ def make_encrypted_upload_error(status, code, message):
     s3_errors = pytest.importorskip("etcdtui.stores.s3_errors")
     response = {"Error": {"Code": code, "Message": message}, "ResponseMetadata": {"HTTPStatusCode": status}}
     return s3_errors.make_client_error("s3", "Upload failed", response, "PutObject", "AES256")
+
+
+@pytest.mark.parametrize("kind", ["nexus", "s3"])
+def test_server_that_is_down_is_to_be_started(kind, monkeypatch):
+    pytest.importorskip("boto3")
+    isolate_aws_environment(monkeypatch)
+    url = f"http://127.0.0.1:{find_free_port()}"
+    store = NexusStore("store", f"{url}/repository/etcd", plain=True)
+    if kind == "s3":
+        store = S3Store("store", "etcd", endpoint=url, plain=True)
+    with pytest.raises(ConnectionRefused) as caught:
+        store.list()
+    assert caught.value.hint.startswith("Start the store's server")
+
+
+def test_every_failing_status_has_a_step():
+    for status in range(300, 600):
+        errors = (
+            make_status_error("nexus", "Failed", status, "", ""),
+            make_encrypted_upload_error(status, "X", ""),
+        )
+        for error in errors:
+            assert re.search(r"(^|\. )(Check|Start|Try|Set|Add|Ask|Raise|Free) ", error.hint), status
+
+
+def test_no_error_of_a_store_is_made_without_a_hint():
+    names = {
+        "StoreFault",
+        "StoreFull",
+        "NotFound",
+        "TimedOut",
+        "Unreachable",
+        "UnexpectedOutput",
+        "Forbidden",
+    }
+    for path in Path(http.__file__).parent.glob("*.py"):
+        for node in ast.walk(ast.parse(path.read_text())):
+            if isinstance(node, ast.Call) and getattr(node.func, "id", "") in names:
+                assert len(node.args) > 1, f"{path.name}:{node.lineno}"
 
 
 def test_proxy_that_does_not_resolve_gives_the_reason():

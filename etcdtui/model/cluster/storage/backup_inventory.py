@@ -7,9 +7,11 @@ of any age.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable
 from functools import lru_cache
 
+from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.etcd_versions import parse_version
@@ -26,7 +28,8 @@ def list_own_backups(view: ClusterView) -> tuple[Backup, ...]:
 
     A backup that is packed, unverified or of unknown origin is included, since it has only not been read.
     Parts of a backup and backups of another cluster are not. A packed one is left out while its unpacked
-    files are within reach. ``view.known_backups`` has all of these, for listings and for lookups by name.
+    files are within reach, and a doubted one while there is any other. ``view.known_backups`` has all of
+    these, for listings and for lookups by name.
     """
     backups = IdentityKey(view.known_backups)
     return _filter_own_backups(backups, get_cluster_identity(view), find_unavailable_locations(view))
@@ -75,6 +78,16 @@ def describe_searched_directories(view: ClusterView) -> str:
     directories = dict.fromkeys(directory for facts in host_facts for directory in facts.searched_directories)
     searched = f"Searched {sanitize(join_with_and(list(directories)))} on the hosts." if directories else ""
     return f"{searched} {_describe_reported_backup(view)}".strip()
+
+
+def describe_searched_stores(view: ClusterView) -> str:
+    """Like ``describe_searched_directories``, for the stores that could be listed."""
+    if view.origin is not None:  # the release that saved the files may have searched less
+        return ""
+    stores = [x for x in view.locations if x.location.kind is LocationKind.STORE and x.is_listed]
+    names = [f"“{sanitize(store.location.name)}”" for store in stores if not store.search_gap]
+    searched = f"Searched all of {join_with_and(names)}, except other clusters' directories." if names else ""
+    return " ".join(filter(None, (searched, *(sanitize(store.search_gap, 500) for store in stores))))
 
 
 def _describe_reported_backup(view: ClusterView) -> str:
@@ -204,6 +217,7 @@ def _filter_own_backups(
     backups: IdentityKey[tuple[Backup, ...]], cluster: RunningCluster, unavailable: frozenset[Location]
 ) -> tuple[Backup, ...]:
     own = [backup for backup in backups.value if backup.has_both_files and not backup.is_foreign_to(cluster)]
+    own = _drop_doubted_backups(own, backups.value, cluster) or own
     unpacked = {
         (backup.stamp, backup.dirty)
         for backup in own
@@ -213,6 +227,31 @@ def _filter_own_backups(
     return tuple(
         backup for backup in own if not (backup.is_packed and (backup.stamp, backup.dirty) in unpacked)
     )
+
+
+def _drop_doubted_backups(
+    candidates: Iterable[Backup], all_backups: Iterable[Backup], cluster: RunningCluster
+) -> list[Backup]:
+    """Jobs of several clusters may share a store. What lies there outside this cluster's directory counts
+    once it has been read, or once all that was read there has turned out to be this cluster's.
+    """
+    own_prefix = f"{make_safe_name(cluster.name)}/"
+
+    def is_outside(copy: BackupCopy) -> bool:
+        is_in_store = copy.location.kind is LocationKind.STORE
+        return is_in_store and not f"{copy.file_set.directory}/".startswith(own_prefix)
+
+    answers: dict[Location, set[bool]] = defaultdict(set)
+    for backup in all_backups:
+        for copy in filter(is_outside, backup.copies):
+            if (is_foreign := backup.is_foreign_to(cluster)) is not None:
+                answers[copy.location].add(is_foreign)
+    return [
+        backup
+        for backup in candidates
+        if backup.description is not None
+        or any(not is_outside(copy) or answers[copy.location] == {False} for copy in backup.copies)
+    ]
 
 
 @lru_cache(maxsize=16)
