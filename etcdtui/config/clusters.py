@@ -29,7 +29,7 @@ SSH_PORT = 22
 TRANSPORTS = ("ssh", "api")
 COLOURS = ("red", "orange", "yellow", "green", "blue", "purple", "grey")
 _DERIVED_FIELDS = frozenset(
-    {"name", "discover", "former_names", "api_cluster", "unqualified_name", "flags_name", "other_directories"}
+    {"name", "former_names", "api_cluster", "unqualified_name", "flags_name", "other_directories"}
 )
 # tomllib's time and memory grow with the square of the number of parts in a key.
 _DEEP_KEY_PATTERN = re.compile(r"""(?:\.[ \t]*+(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+){64}""")
@@ -101,13 +101,14 @@ class ClusterConfig:
 
     @property
     def given_host(self) -> ConfiguredHost | None:
-        """The host that was given to --ssh, which is known only by its address."""
-        return self.hosts[0] if self.hosts and self.unqualified_name else None
+        """The host that leads to the others, as with --ssh. It is known only by its address."""
+        first = self.hosts[0] if self.hosts and self.discover else None
+        return first if first and first.name == first.address else None
 
     @property
     def is_named_after_address(self) -> bool:
         """Whether ``name`` only serves to store the records, and the hosts say which name to show."""
-        return self.given_host is not None and not self.flags_name
+        return bool(self.hosts and self.unqualified_name) and not self.flags_name
 
     @property
     def inventory_name(self) -> str:
@@ -200,6 +201,35 @@ def make_config_from_kubeconfig(kubeconfig: str | None, context: str | None, **c
 
 def load_config(path: Path) -> Config:
     """Read a clusters.toml. Raises ConfigError."""
+    clusters = parse_clusters(read_cluster_tables(path), path)
+    if not clusters:
+        raise _make_empty_error(path)
+    return Config(clusters, path)
+
+
+def load_each_cluster(path: Path) -> dict[str, ClusterConfig | ConfigError]:
+    """Like ``load_config``, but the error in one entry only takes that entry's place."""
+    tables = read_cluster_tables(path)
+    if not tables:
+        raise _make_empty_error(path)
+    entries: dict[str, ClusterConfig | ConfigError] = {}
+    for name, values in tables.items():
+        try:
+            entries[name] = _parse_cluster(name, values, path)
+        except ConfigError as error:
+            entries[name] = error
+    valid = [entry for entry in entries.values() if isinstance(entry, ClusterConfig)]
+    return entries | {entry.name: _resolve_backup_directory_clash(entry, valid) for entry in valid}
+
+
+def parse_clusters(tables: dict[str, Any], path: Path) -> tuple[ClusterConfig, ...]:
+    """Parse the result of ``read_cluster_tables``. Raises ConfigError."""
+    configured = [_parse_cluster(name, values, path) for name, values in tables.items()]
+    return tuple(_resolve_backup_directory_clash(cluster, configured) for cluster in configured)
+
+
+def read_cluster_tables(path: Path) -> dict[str, Any]:
+    """Return each cluster's table as it is written. Raises ConfigError."""
     try:
         text = read_text(path)
         if _DEEP_KEY_PATTERN.search(text):
@@ -230,11 +260,14 @@ def load_config(path: Path) -> Config:
             f"{path} contains a number with thousands of digits.", "Remove it. No key needs such a value."
         ) from exc
     ConfigTable(raw, path, "the file").reject_unknown_keys({"clusters"})
-    tables = raw.get("clusters")
-    if not isinstance(tables, dict) or not tables:
-        raise ConfigError(f"{path} defines no cluster.", "It needs at least one [clusters.NAME] table.")
-    configured = [_parse_cluster(name, values, path) for name, values in tables.items()]
-    return Config(tuple(_resolve_backup_directory_clash(cluster, configured) for cluster in configured), path)
+    tables = raw.get("clusters", {})
+    if not isinstance(tables, dict):
+        raise _make_empty_error(path)
+    return tables
+
+
+def _make_empty_error(path: Path) -> ConfigError:
+    return ConfigError(f"{path} defines no cluster.", "It needs at least one [clusters.NAME] table.")
 
 
 def _make_nesting_error(path: Path) -> ConfigError:
@@ -307,7 +340,7 @@ def _parse_cluster(name: str, values: Any, path: Path) -> ClusterConfig:
     return ClusterConfig(
         name=name,
         hosts=tuple(_parse_host(entry, layout, path, f"[[{header}.hosts]]") for entry in hosts),
-        discover=not hosts,
+        discover=table.get_bool("discover", default=not hosts),
         ssh=SshOptions(
             user=ssh.get_string("user"),
             port=ssh.get_port("port"),

@@ -16,6 +16,7 @@ from tests.bench import (
     explorer,
     extract,
     fault_detection,
+    fleet,
     host_overhead,
     idle_cpu,
     logs,
@@ -37,6 +38,7 @@ LAB_PARTS = (
     "keys",
     "noticed",
     "follow",
+    "fleet",
 )  # parts that need a running control plane
 VPN_PARTS = {
     "vpn-backup": transfers.measure_backups,
@@ -98,6 +100,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
                     yield from fault_detection.run_benchmark(lab, directory, quick)
                 if "follow" in parts:
                     yield from logs.measure_following(lab, directory, quick)
+                if "fleet" in parts:
+                    yield from fleet.run_benchmark(lab, directory, quick)
         if "logs" in parts:
             yield from logs.measure_saved_logs(directory, quick)
         if "must-gather" in parts:

@@ -42,7 +42,7 @@ SEVERITY_SYMBOLS = {
     Severity.ADVICE: ("·", Tone.PLAIN),
     Severity.GOOD: ("✓", Tone.GOOD),
 }
-_LEVEL_TONES = {
+LEVEL_TONES = {
     HealthLevel.HEALTHY: Tone.GOOD,
     HealthLevel.DEGRADED: Tone.WARN,
     HealthLevel.NO_QUORUM: Tone.BAD,
@@ -177,7 +177,7 @@ def format_status(
     label, level = assessment.headline
     name = text.sanitize(view.name)
     verdict = ColouredText(
-        (name, Tone.STRONG), ": ", (label, _LEVEL_TONES[level]), f", {voters}" if voters else ""
+        (name, Tone.STRONG), ": ", (label, LEVEL_TONES[level]), f", {voters}" if voters else ""
     )
     if view.origin is not None and view.origin.is_excerpt:
         yield from _format_excerpt(assessment, verdict, log_review)
