@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from etcdtui.monitoring.state_directory.saved_inventory import Inventory
     from etcdtui.stores.search import SearchDirectories
 
+CONNECTION_FLAGS = frozenset({"ssh", "kubeconfig", "context"})  # they reach a cluster without an entry
+
 
 def _load_config(options: argparse.Namespace) -> Config:
     """Load the clusters from the first source that applies.
@@ -44,20 +46,20 @@ def _load_config(options: argparse.Namespace) -> Config:
             "--context selects a kubeconfig context and cannot be used with --config.",
             "Set context next to kubeconfig in that file, or select the cluster with --cluster.",
         )
-    kubeconfig = flags.get("kubeconfig")
-    if kubeconfig and not os.path.exists(os.path.expanduser(kubeconfig)):
-        raise ConfigError(
-            f"There is no kubeconfig {sanitize(kubeconfig)}.", "Check the path given to --kubeconfig."
-        )
     if "config" in flags:
         return clusters.load_config(flags["config"])
-    if flags.keys() & {"ssh", "kubeconfig", "context"}:
-        return clusters.Config((_select_by_flags(flags),))
     path = get_config_path()
-    if os.path.exists(path):  # unlike Path.exists, this does not raise for another user's home
+    has_flags = bool(flags.keys() & CONNECTION_FLAGS)
+    # Unlike Path.exists, os.path.exists does not raise for another user's home.
+    if not has_flags and os.path.exists(path):
         return clusters.load_config(path)
-    if os.environ.get("KUBECONFIG") or os.path.exists(Path.home() / ".kube" / "config"):
-        return clusters.Config((_select_by_flags(flags),))
+    if has_flags or has_default_kubeconfig():
+        configured, problem = read_configured_clusters(path)
+        selected = select_by_flags(flags, configured)
+        if problem is not None:
+            print_warning(sanitize(problem, 1000))
+            selected = replace(selected, read_only=True)
+        return clusters.Config((selected,))
     raise ConfigError(
         f"No cluster is configured: there is no {path}, no kubeconfig and no --ssh option.",
         Advice(
@@ -69,27 +71,26 @@ def _load_config(options: argparse.Namespace) -> Config:
     )
 
 
-def _select_by_flags(flags: dict[str, Any]) -> ClusterConfig:
-    """Return the cluster that --ssh, --kubeconfig and --context select.
+def has_default_kubeconfig() -> bool:
+    return bool(os.environ.get("KUBECONFIG")) or os.path.exists(Path.home() / ".kube" / "config")
 
-    It is read-only if clusters.toml exists but cannot be read.
-    """
+
+def select_by_flags(flags: dict[str, Any], configured: Sequence[ClusterConfig]) -> ClusterConfig:
+    """Return the cluster that --ssh, --kubeconfig and --context select, or else that of oc."""
     from etcdtui.config.selection import list_server_owners, select_context
-    from etcdtui.config.user import get_config_path
 
-    configured, problem = read_configured_clusters(get_config_path())
     kubeconfig, context = flags.get("kubeconfig"), flags.get("context")
+    if kubeconfig and not os.path.exists(os.path.expanduser(kubeconfig)):
+        raise ConfigError(
+            f"There is no kubeconfig {sanitize(kubeconfig)}.", "Check the path given to --kubeconfig."
+        )
     if "ssh" not in flags:
         selected = select_context(kubeconfig, context, configured)
         _warn_of_unused_stores(selected, list_server_owners(kubeconfig, selected.context, configured))
-    else:
-        if kubeconfig is None and context is not None:
-            kubeconfig = ""  # look for the context in oc's default kubeconfig
-        selected = _select_by_ssh(flags["ssh"], kubeconfig, context, configured, flags.get("cluster"))
-    if problem is None:
         return selected
-    print_warning(sanitize(problem, 1000))
-    return replace(selected, read_only=True)
+    if kubeconfig is None and context is not None:
+        kubeconfig = ""  # look for the context in oc's default kubeconfig
+    return _select_by_ssh(flags["ssh"], kubeconfig, context, configured, flags.get("cluster"))
 
 
 def _select_by_ssh(
@@ -142,7 +143,7 @@ def read_configured_clusters(path: Path) -> tuple[tuple[ClusterConfig, ...], str
 def add_saved_hosts(
     configured: Sequence[ClusterConfig], named: Collection[str | None] = ()
 ) -> list[ClusterConfig]:
-    """Give each entry without hosts those that it has discovered, so that --ssh recognises them.
+    """Add the hosts that each entry has discovered, so that --ssh recognises them.
 
     A short name counts only for the ``named`` entries, because many clusters have a master-0.
     """
@@ -150,12 +151,16 @@ def add_saved_hosts(
     from etcdtui.config.selection import select_configured_cluster
 
     def list_saved_hosts(entry: ClusterConfig) -> Iterator[ConfiguredHost]:
+        port = entry.hosts[0].port if entry.hosts else None  # as for any discovered host
         for name, address in load_saved_inventory(select_configured_cluster(entry, configured)).hosts:
-            yield ConfiguredHost(name, address, layout=entry.layout)
+            yield ConfiguredHost(name, address, port, layout=entry.layout)
             if "." in name or entry.name in named:
-                yield ConfiguredHost(name, name, layout=entry.layout)
+                yield ConfiguredHost(name, name, port, layout=entry.layout)
 
-    return [replace(entry, hosts=entry.hosts or tuple(list_saved_hosts(entry))) for entry in configured]
+    return [
+        replace(entry, hosts=(*entry.hosts, *list_saved_hosts(entry))) if entry.discover else entry
+        for entry in configured
+    ]
 
 
 def _select_cluster(config: Config, name: str | None) -> ClusterConfig:

@@ -9,7 +9,7 @@ import sys
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import find_runnable_command
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
@@ -25,6 +25,10 @@ from etcdtui.procedures.doctor.results import (
     choose_exit_code,
 )
 from etcdtui.text import sanitize
+
+if TYPE_CHECKING:
+    from etcdtui.config.clusters import ClusterConfig
+    from etcdtui.model.cluster.view import ClusterView
 
 MAX_DETAIL_LINES = 3  # per result
 _TONES = {
@@ -50,24 +54,32 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.set_defaults(run=_run_doctor_command, error_exit_code=EXIT_UNKNOWN)
 
 
-def _run_doctor_command(options: argparse.Namespace) -> int:
+def check_cluster(
+    config: ClusterConfig, options: argparse.Namespace
+) -> tuple[ClusterView, list[DoctorResult]]:
+    """Run all checks. Their commands select the cluster as ``options`` do."""
     from etcdtui.config.user import get_state_directory
-    from etcdtui.procedures.doctor.checkup import list_all_hosts, run_all_checks
+    from etcdtui.procedures.doctor.checkup import run_all_checks
 
-    config = load_cluster_config(options)
-    require_valid_kubeconfig_flags(options, config)
     # Read-only, because it would otherwise delete leftover debug pods.
     cluster = make_cluster(replace(config, read_only=True))
     status_line = StatusLine(sys.stderr)
     status_line.update(f"Checking {sanitize(config.name, 60)}…")
     cluster.start()
     try:
-        raw_results = run_all_checks(cluster, config, get_state_directory())
-        view = cluster.view()
+        results = run_all_checks(cluster, config, get_state_directory())
+        return cluster.view(), [_add_cluster_options(result, options) for result in results]
     finally:
         cluster.close()
         status_line.clear()
-    results = [_add_cluster_options(result, options) for result in raw_results]
+
+
+def _run_doctor_command(options: argparse.Namespace) -> int:
+    from etcdtui.procedures.doctor.checkup import list_all_hosts
+
+    config = load_cluster_config(options)
+    require_valid_kubeconfig_flags(options, config)
+    view, results = check_cluster(config, options)
     exit_code = choose_exit_code(results)
     if options.json:
         checks = [_result_to_json(result) for result in results]

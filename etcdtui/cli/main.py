@@ -45,6 +45,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "diagnose": ("health.diagnose", "find out why a member is down or slow"),
     "logs": ("logs.command", "show the members' logs, or a summary of their warnings"),
     "gather": ("gather", "save one archive for a support case or a colleague"),
+    "init": ("setup.command", "add a cluster to clusters.toml, or print a nightly backup"),
     "doctor": ("doctor", "check that backup, repair and restore would work"),
     "backup": ("backup.backups", "take and verify a backup, and copy it off the cluster"),
     "backups": ("backup.backups", "list the backups in every location"),

@@ -81,14 +81,19 @@ def read_kubeconfig(files: Sequence[str]) -> Kubeconfig:
 
 def is_impersonating(kubeconfig: str | None, context: str | None) -> bool:
     """Return whether the context's user acts as somebody else. A kubeconfig that cannot be read does not."""
-    return any(key.partition("-")[0] == "as" for key in _list_user_keys(kubeconfig, context))
+    return any(key.partition("-")[0] == "as" for key in map(str, _read_user(kubeconfig, context)))
 
 
 def uses_token(kubeconfig: str | None, context: str | None) -> bool:
     """Return whether the context's user has a token, or a plugin that may give one, and no certificate."""
-    keys = _list_user_keys(kubeconfig, context)
+    keys = _read_user(kubeconfig, context).keys()
     has_certificate = bool(keys & {"client-certificate", "client-certificate-data"})
     return bool(keys & {"token", "tokenFile", "exec"}) and not has_certificate
+
+
+def uses_session_token(kubeconfig: str | None, context: str | None) -> bool:
+    """Return whether the context's user has a token from ``oc login``, which by default lasts for a day."""
+    return str(_read_user(kubeconfig, context).get("token", "")).startswith("sha256~")
 
 
 def parse_boolean(value: object) -> bool | None:
@@ -96,14 +101,14 @@ def parse_boolean(value: object) -> bool | None:
     return _BOOLEANS.get(str(value).lower())
 
 
-def _list_user_keys(kubeconfig: str | None, context: str | None) -> set[str]:
+def _read_user(kubeconfig: str | None, context: str | None) -> dict[str, Any]:
     try:
         merged = read_kubeconfig(list_kubeconfig_files(kubeconfig))
     except ConfigError:
-        return set()
+        return {}
     chosen = merged.contexts.get(context or merged.current_context)
     user = merged.users.get(str(chosen.values.get("user", ""))) if chosen else None
-    return set(map(str, user.values)) if user else set()
+    return user.values if user else {}
 
 
 def _read_document(file: str) -> Any:

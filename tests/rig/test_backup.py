@@ -1,4 +1,4 @@
-"""Backups on one host by root in a debug pod and by two SSH users, and the manual's CronJob."""
+"""Backups on one host by root in a debug pod and by two SSH users, and the CronJob of init."""
 
 from contextlib import closing
 
@@ -10,7 +10,7 @@ from etcdtui.remote.kubernetes.debug_pod import DebugPod
 from etcdtui.remote.kubernetes.own_pods import delete_stale_pods
 from tests.rig.driving import kill_at, kubectl, list_debug_pods, run_as_root, run_etcdtui, wait_until
 from tests.rig.layout import IMAGE, NODES, PLAN
-from tests.support import manual_objects
+from tests.support import cronjob_objects
 from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
@@ -76,7 +76,7 @@ def test_backup_succeeds_when_the_default_namespace_restricts_pods_to_worker_nod
 
 def test_cronjob_prunes_old_snapshots_and_pods_even_when_it_runs_on_different_nodes(tmp_path, monkeypatch):
     """Run the CronJob's command with its account and configuration, but locally, with a directory store."""
-    kubectl.apply(*manual_objects.load_manual_objects())
+    kubectl.apply(*cronjob_objects.load_core_objects())
     kubectl("delete", "cronjob", "-n", "etcdtui", "backup")
     wait_until(lambda: kubectl("get", "serviceaccount", "-n", "etcdtui", "default", check=False))
     stale_pod = debug_pod.build_manifest(NODE.name, IMAGE, JOBS, "1000@backup-killed 1 0", "left")
@@ -87,11 +87,11 @@ def test_cronjob_prunes_old_snapshots_and_pods_even_when_it_runs_on_different_no
     monkeypatch.setenv("KUBECONFIG", str(kubectl.log_in("etcdtui", "backup", tmp_path / "kubeconfig")))
     store, config = tmp_path / "store", tmp_path / "clusters.toml"
     store.mkdir()
-    text = manual_objects.read_job_config().partition('kind = "s3"')[0]
+    text = cronjob_objects.read_job_config().partition('kind = "s3"')[0]
     config.write_text(f'{text}kind = "directory"\nname = "store"\npath = "{store}"\n')
     args = [
         config if arg.startswith("/etc/") else arg
-        for arg in manual_objects.read_job_pod_spec()["containers"][0]["args"]
+        for arg in cronjob_objects.read_job_pod_spec()["containers"][0]["args"]
     ]
     for node in NODES:
         run_as_root(node, "rm -rf /home/core/backup")

@@ -1,0 +1,1 @@
+"""The init command: the entry of a cluster, and its nightly backup."""
