@@ -17,7 +17,7 @@ from dataclasses import replace
 from functools import partial
 from importlib import import_module
 
-from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.advice_text import Advice
 from etcdtui.child_processes.forked_calls import call_in_processes
 from etcdtui.cli.health import fleet_rows
 from etcdtui.cli.health.fleet_rows import FleetRow
@@ -28,7 +28,7 @@ from etcdtui.config.clusters import ClusterConfig, load_each_cluster
 from etcdtui.config.selection import select_configured_cluster
 from etcdtui.config.user import get_config_path
 from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.guidance.current_hints import use_hint_style
+from etcdtui.guidance.current_hints import format_cli_command, use_hint_style
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.text import join_with_and, sanitize
@@ -91,10 +91,10 @@ def _load_entries(options: argparse.Namespace) -> dict[str, ClusterConfig | Conf
             flag = "--from" if name == "saved_paths" else f"--{name}"
             raise ConfigError(f"--all asks every configured cluster, and {flag} selects one.", "Omit one.")
     path = flags.get("config") or get_config_path()
-    if "config" not in flags and not os.path.exists(path):
+    if not os.path.exists(path):
+        command = format_cli_command("init", "--ssh", "core@masternode1")
         raise ConfigError(
-            f"No cluster is configured: there is no {path}.",
-            Advice("To add a cluster, run:", ShellCommand("etcdtui init --ssh core@masternode1")),
+            f"No cluster is configured: there is no {path}.", Advice("To add a cluster, run:", command)
         )
     return load_each_cluster(path)
 
