@@ -39,6 +39,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
 from etcdtui.errors import EtcdTuiError
@@ -234,39 +235,55 @@ def manifest_from_json(data: object) -> Manifest:
         stored = msgspec.convert(data, StoredManifest)
     except msgspec.ValidationError as error:
         raise BadManifest(f"The manifest is not valid: {sanitize(str(error), 200)}.") from error
+    members = tuple(
+        Member(int(member.id, 16), member.name, member.peer_urls, member.client_urls, member.learner)
+        for member in stored.cluster.members
+    )
     return Manifest(
-        etcdtui_version=stored.etcdtui,
+        etcdtui_version=_share(stored.etcdtui),
         taken_at=stored.taken,
         verified_at=stored.proven,
         snapshot=_convert_file(stored.snapshot),
         resources=_convert_file(stored.resources) if stored.resources else None,
-        cluster=stored.cluster.name,
-        members=tuple(
-            Member(int(member.id, 16), member.name, member.peer_urls, member.client_urls, member.learner)
-            for member in stored.cluster.members
-        ),
-        cluster_id=stored.cluster.cluster_id,
-        openshift_id=stored.cluster.openshift_id,
-        openshift_version=stored.versions.openshift,
-        etcd_version=stored.versions.etcd,
+        cluster=_share(stored.cluster.name),
+        members=_share(members),
+        cluster_id=_share(stored.cluster.cluster_id),
+        openshift_id=_share(stored.cluster.openshift_id),
+        openshift_version=_share(stored.versions.openshift),
+        etcd_version=_share(stored.versions.etcd),
         storage_version=stored.versions.storage,
-        member=stored.taken_on.member,
-        host=stored.taken_on.host,
+        member=_share(stored.taken_on.member),
+        host=_share(stored.taken_on.host),
         revision=stored.revision,
         live_keys=stored.keys.live,
         entries=stored.keys.entries,
         revisions=stored.keys.revisions,
-        resource_revisions=tuple(stored.resource_revisions.items()),
+        resource_revisions=_share(tuple(stored.resource_revisions.items())),
         checks=tuple(
-            Check(check.name, check.outcome, check.sentence, check.details) for check in stored.checks
+            _make_shared_check(_share(check.name), check.outcome, check.sentence, check.details)
+            for check in stored.checks
         ),
         copies=tuple(
             RecordedCopy(
-                copy.place, copy.location, copy.time, copy.verified, tuple(map(_convert_file, copy.encrypted))
+                _share(copy.place),
+                _share(copy.location),
+                copy.time,
+                _share(copy.verified),
+                tuple(map(_convert_file, copy.encrypted)),
             )
             for copy in stored.copies
         ),
     )
+
+
+# Years of manifests are in memory at once, and most of what they say is the same.
+_make_shared_check = lru_cache(maxsize=256)(Check)
+_find_equal_value = lru_cache(maxsize=256)(lambda value: value)
+
+
+def _share[T](value: T) -> T:
+    shared: T = _find_equal_value(value)
+    return shared
 
 
 def _convert_file(file: StoredFile) -> ManifestFile:

@@ -1,7 +1,7 @@
 """Polls the backup locations: this machine every 5 s, each store every 5 min, and the manifests on hosts.
 
-A failure is recorded in the location's reading. Each manifest is read only once, and cached by its name, size
-and modification time.
+A failure is recorded in the location's reading. A remote manifest is read only once, and cached by its name,
+size and modification time. A local one is read at every poll, and parsed only if its bytes have changed.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import os
 import stat
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -23,13 +23,13 @@ from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.listing import (
     MAX_MANIFEST_BYTES,
-    WRITE_IDLE_SECONDS,
     ManifestReading,
     build_backup_copies,
     is_manifest,
     parse_manifest,
 )
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
@@ -52,9 +52,9 @@ OpenStore = Callable[[], BackupStore]
 
 
 class _DirectoryScan(NamedTuple):
-    """The backups in one local directory, and the directory's mtime when it was scanned."""
+    """The backups in one local directory, and a hash of everything that they were built from."""
 
-    mtime_ns: int
+    fingerprint: int | None  # None if the passing of time can change them
     copies: tuple[BackupCopy, ...]
 
 
@@ -92,14 +92,13 @@ class LocalBackupsWatcher(LocationWatcher):
         super().__init__(replace(LOCAL_MACHINE, on_host=on_host), state)
         self._directory = directory
         self._former_directories, self._entry_directory = former_directories, entry_directory
-        self._cache: dict[Path, _DirectoryScan] = {}
+        self._cache: dict[str, _DirectoryScan] = {}  # by path, as text because Path is slow
 
     def poll(self) -> None:
-        """List the local backups, newest first. A requested poll ignores the cache."""
+        """List the local backups, newest first."""
         now = self.state.clock()
-        cached = {} if self.poll_was_requested else self._cache
         try:
-            listings = self._list_backups(self._directory, cached, now)
+            listings = self._list_backups(self._directory, now)
         except OSError as exc:
             # The records of hosts and stores still hold.
             self.state.record_copy_readings(tuple(_select_records(self.read_view(), self._cache)))
@@ -109,62 +108,42 @@ class LocalBackupsWatcher(LocationWatcher):
             ) from exc
         for former_directory in self._former_directories:
             with suppress(OSError):  # an error here must not hide the cluster's own directory
-                listings |= self._list_backups(former_directory, cached, now)
+                listings |= self._list_backups(former_directory, now)
         self._cache = listings
         view = self.read_view()
         cluster = get_cluster_identity(view)
+        own_parents = {str(parent) for parent in (self._directory, self._entry_directory) if parent}
         copies = [
             copy
-            for directory in sorted(listings, key=lambda path: path.name, reverse=True)
+            for directory in sorted(listings, key=os.path.basename, reverse=True)
             for copy in listings[directory].copies
-            if directory.parent in (self._directory, self._entry_directory)
+            if os.path.dirname(directory) in own_parents
             or identify_origin(copy.manifest, cluster).is_foreign is False
         ]
         self.state.record_copy_readings(tuple(_select_records(view, listings)))
         self.state.record_listing(self.location, tuple(copies))
 
-    def _list_backups(
-        self, parent: Path, cached: Mapping[Path, _DirectoryScan], now: float
-    ) -> dict[Path, _DirectoryScan]:
-        directories = self._list_directories(parent)
-        return {
-            directory: self._scan_if_changed(directory, mtime_ns, cached.get(directory), now)
-            for directory, mtime_ns in directories.items()
-        }
-
-    def _list_directories(self, parent: Path) -> dict[Path, int]:
-        """Return the backup directories in ``parent``, each with its mtime in nanoseconds."""
+    def _list_backups(self, parent: Path, now: float) -> dict[str, _DirectoryScan]:
         try:
             with os.scandir(parent) as entries:
-                return {
-                    parent / entry.name: entry.stat(follow_symlinks=False).st_mtime_ns
+                directories = [
+                    entry.path
                     for entry in entries
                     if entry.is_dir(follow_symlinks=False) and not entry.name.startswith(".")
-                }
+                ]
         except FileNotFoundError:
             return {}
-
-    def _scan_if_changed(
-        self, directory: Path, mtime_ns: int, cached: _DirectoryScan | None, now: float
-    ) -> _DirectoryScan:
-        """Scan the directory, or return the cached scan if nothing has changed or is still being written."""
-        is_idle = now - mtime_ns / 1e9 > WRITE_IDLE_SECONDS
-        if (
-            cached is not None
-            and cached.mtime_ns == mtime_ns
-            and is_idle
-            and all(_is_copy_unchanged(copy) for copy in cached.copies)
-        ):
-            return cached
-        return _DirectoryScan(mtime_ns, list_backup_directory(self.location, directory, now))
+        return {
+            path: _scan_directory(self.location, path, now, self._cache.get(path)) for path in directories
+        }
 
 
-def _select_records(view: ClusterView, directories: Iterable[Path]) -> Iterator[CopyReading]:
+def _select_records(view: ClusterView, directories: Iterable[str]) -> Iterator[CopyReading]:
     """Yield the records of verifications in this cluster's locations, with paths as the listing has them."""
     records = load_records()
     if not records:
         return
-    listed_paths = {os.path.realpath(directory): str(directory) for directory in directories}
+    listed_paths = {os.path.realpath(directory): directory for directory in directories}
     names = {host.name for host in view.hosts} | {listing.location.name for listing in view.locations}
     new_names = {host.former_name: host.name for host in view.hosts if host.former_name}
     # These come first, so that a record under the host's own name replaces them.
@@ -183,22 +162,40 @@ def _select_records(view: ClusterView, directories: Iterable[Path]) -> Iterator[
 
 def list_backup_directory(location: Location, directory: Path, now: float) -> tuple[BackupCopy, ...]:
     """Return the backups in one local directory. Raises OSError."""
-    files = []
+    return _scan_directory(location, str(directory), now, None).copies
+
+
+def _scan_directory(
+    location: Location, directory: str, now: float, previous: _DirectoryScan | None
+) -> _DirectoryScan:
+    """Return ``previous`` if the files and the bytes of the manifests are the same. Raises OSError."""
     try:
         with os.scandir(directory) as entries:
-            for entry in entries:
-                file_stat = entry.stat(follow_symlinks=False)
-                if stat.S_ISREG(file_stat.st_mode):
-                    mode = stat.S_IMODE(file_stat.st_mode)
-                    files.append(
-                        ListedFile(
-                            "here", str(directory), entry.name, file_stat.st_size, file_stat.st_mtime, mode
-                        )
-                    )
+            stats = {entry.name: entry.stat(follow_symlinks=False) for entry in entries}
     except FileNotFoundError:
-        return ()
-    readings = {file: _read_local_manifest(directory / file.name) for file in files if is_manifest(file)}
-    return build_backup_copies(location, files, readings, now)
+        return _DirectoryScan(None, ())
+    rows = [
+        (name, file_stat.st_size, file_stat.st_mtime, stat.S_IMODE(file_stat.st_mode))
+        for name, file_stat in stats.items()
+        if stat.S_ISREG(file_stat.st_mode)
+    ]
+    contents = {
+        name: _read_local_manifest(f"{directory}/{name}")
+        for name, *_ in rows
+        if name.endswith(MANIFEST_SUFFIX)
+    }
+    fingerprint = hash((*rows, *contents.values()))
+    if previous is not None and previous.fingerprint == fingerprint:
+        return previous
+    files = [ListedFile(LOCAL_MACHINE.name, directory, *row) for row in rows]
+    readings = {
+        file: parse_manifest(content, file.name)
+        if isinstance(content := contents[file.name], bytes)
+        else content
+        for file in filter(is_manifest, files)
+    }
+    copies = build_backup_copies(location, files, readings, now)
+    return _DirectoryScan(fingerprint if all(copy.is_complete for copy in copies) else None, copies)
 
 
 class StoreWatcher(LocationWatcher):
@@ -393,30 +390,14 @@ class BackupWatchers:
         return self.is_location_watcher(watcher) or self.is_manifest_watcher(watcher)
 
 
-def _is_copy_unchanged(copy: BackupCopy) -> bool:
-    """Return whether the copy is complete and its files have the same size and mtime as before.
-
-    The files themselves are checked because truncating one does not change the directory's mtime.
-    """
-    if not copy.is_complete:
-        return False
-    for file in copy.file_set.files:
-        try:
-            file_stat = os.stat(
-                Path(copy.file_set.directory, copy.get_stored_name(file)), follow_symlinks=False
-            )
-        except OSError:
-            return False
-        if (file_stat.st_size, file_stat.st_mtime) != (file.size, file.modified):
-            return False
-    return True
-
-
-def _read_local_manifest(path: Path) -> ManifestReading:
+def _read_local_manifest(path: str) -> bytes | ManifestReading:
+    """Return its bytes, or a reading with the reason why it cannot be read."""
     try:
         fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
-        with open(fd, "rb") as file:
-            return parse_manifest(file.read(MAX_MANIFEST_BYTES + 1), path.name)
+        try:
+            return os.read(fd, MAX_MANIFEST_BYTES + 1)  # a file object would cost twice as many system calls
+        finally:
+            os.close(fd)
     except OSError as exc:
         return ManifestReading(error=f"{path} cannot be read: {exc.strerror or exc}.")
 

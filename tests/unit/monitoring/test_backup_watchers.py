@@ -189,16 +189,27 @@ class TestLocalBackups:
         poll_once(watcher)
         assert not list_copies(state)[0].is_verified
 
-    def test_file_modified_in_place_is_noticed_by_a_requested_poll(self, tmp_path):
+    def test_manifest_damaged_in_place_is_noticed_although_its_size_and_time_are_the_same(self, tmp_path):
         state = make_state()
-        directory = write_backup_files(tmp_path / f"{STAMP}-m1")
+        manifest = write_backup_files(tmp_path / f"{STAMP}-m1") / MANIFEST_NAME
+        watcher, before = LocalBackupsWatcher(tmp_path, state), manifest.stat()
+        poll_once(watcher)
+        with manifest.open("r+b") as file:
+            file.write(b"x")
+        os.utime(manifest, ns=(before.st_atime_ns, before.st_mtime_ns))
+        poll_once(watcher)
+        assert list_copies(state)[0].manifest_error
+
+    def test_unchanged_manifest_is_not_parsed_again_even_by_a_requested_poll(self, tmp_path):
+        state = make_state()
+        write_backup_files(tmp_path / f"{STAMP}-m1")
         watcher = LocalBackupsWatcher(tmp_path, state)
         poll_once(watcher)
-        with (directory / FILE_NAMES[0]).open("ab") as file:
-            file.write(b"x" * 512)
+        (before,) = list_copies(state)
+        write_backup_files(tmp_path / f"{STAMP}-m2")  # so that the listing is a new one
         watcher.poll_was_requested = True
         poll_once(watcher)
-        assert not list_copies(state)[0].is_verified
+        assert any(copy is before for copy in list_copies(state))
 
     def test_snapshot_without_resources_counts_as_in_progress_only_while_recent(self, tmp_path):
         state = make_state()

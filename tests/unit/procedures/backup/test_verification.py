@@ -48,7 +48,7 @@ def make_view(snapshot, members=()):
     return make_healthy_view(
         locations=view.locations,
         members=Reading(MemberList(0xC1, members), NOW) if members else view.members,
-        copy_readings=tuple(_select_records(view, [snapshot.parent])),
+        copy_readings=tuple(_select_records(view, [str(snapshot.parent)])),
     )
 
 
