@@ -35,7 +35,7 @@ def _claim_runs_under_former_names(options: argparse.Namespace) -> None:
         config = load_cluster_config(options)
         members = load_saved_inventory(config).members
         # Listing the runs claims those that match.
-        ClusterJournal(get_state_directory() / "journal", config, lambda: members).list_runs()
+        ClusterJournal(get_state_directory() / "journal", config, lambda: members).list_outlines()
 
 
 def _run_journal_command(options: argparse.Namespace) -> int:

@@ -104,10 +104,10 @@ class Interruptions:
         """
         if query_hosts:
             self._attribute_runs(self._list_unattributed_runs())
-            for run in self._journal.list_runs(self._cluster.name):
+            for run in self._journal.list_current_runs(self._cluster.name):
                 if not run.abandon_reason:
                     note_takeover(self._cluster, self._journal, run)
-        runs = self._journal.list_runs(self._cluster.name)
+        runs = self._journal.list_current_runs(self._cluster.name)
         interrupted = [
             run
             for run in runs
@@ -169,7 +169,7 @@ class Interruptions:
             return None
         lock = shared.lock
         # Another process on this machine may have been left at a question too, as in a forgotten tmux.
-        own_runs = (run for run in self._journal.list_runs(self._cluster.name) if run.id == lock.run)
+        own_runs = (run for run in self._journal.list_current_runs(self._cluster.name) if run.id == lock.run)
         if any(not (run.is_alive and lock.is_unanswered) for run in own_runs):
             return None
         if not lock.may_be_taken_over:
@@ -280,7 +280,7 @@ class Interruptions:
         """
         from etcdtui.procedures.restore.earlier_runs import list_related_runs
 
-        candidates = filter(self._journal.may_belong_to_cluster, self._journal.list_runs())
+        candidates = filter(self._journal.may_belong_to_cluster, self._journal.list_current_runs())
         related_runs = list_related_runs(run, candidates)
         for related_run in (*related_runs, run):
             self._journal.assign_clusters(related_run.id, self._cluster.name)

@@ -42,8 +42,8 @@ class PlanContext:
         return make_run_id(kind, self.now, self.cluster.runtime)
 
     def list_runs(self) -> Sequence[RunRecord]:
-        """List the earlier runs on this cluster, newest first. Raises JournalError."""
-        return self.journal.list_runs(self.cluster.name)
+        """List this cluster's runs, newest first, without finished backups. Raises JournalError."""
+        return self.journal.list_current_runs(self.cluster.name)
 
 
 class PlanRequest(Protocol):

@@ -91,7 +91,7 @@ class Operations(RestoreOperations):
         if guard_reminder.find_guard_reminders(self._journal.list_unattributed_runs()):
             # Wait for the member list, which shows whether such a run belongs to this cluster.
             self._cluster.wait(is_view_complete, FIRST_POLL_TIMEOUT)
-        runs = self.list_runs()
+        runs = self._journal.list_current_runs(self._cluster.name)
         own_reminders = guard_reminder.find_guard_reminders(runs)
         return own_reminders or guard_reminder.find_reminders_after_runs(runs, self._cluster.view())
 

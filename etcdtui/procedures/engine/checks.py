@@ -80,7 +80,7 @@ class RunContext:
         return self._history.watched
 
     def list_runs(self) -> Sequence[RunRecord]:
-        return self._journal.list_runs(self._cluster.view().storage_name) if self._journal else ()
+        return self._journal.list_current_runs(self._cluster.view().storage_name) if self._journal else ()
 
 
 class Checker:

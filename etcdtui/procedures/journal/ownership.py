@@ -44,10 +44,10 @@ class ClusterJournal(Journal):
         return run.cluster != self._config.name and run.recorded_cluster in self._config.former_names
 
     def list_unattributed_runs(self) -> list[RunRecord]:
-        """List the runs that may belong to this cluster and that no other one has claimed, newest first."""
+        """List the current runs that may be this cluster's and that no other has claimed, newest first."""
         return [
             run
-            for run in self.list_runs()
+            for run in self.list_current_runs()
             if run.cluster == run.recorded_cluster and self.may_belong_to_cluster(run)
         ]
 

@@ -29,6 +29,10 @@ SCHEMA_VERSION = 2  # of the parameters in a header; ``migration`` reads version
 # Raise this whenever the meaning of a question changes: equal steps do not show that.
 OLDEST_RESUMABLE_VERSION = (0, 9, 0)
 
+_ROUTINE_ID_PREFIXES = ("backup-", "bring-", "fetch-", "prune-", "upload-")
+_FINAL_ENDINGS = frozenset({Ending.DONE, Ending.REFUSED, Ending.CANCELLED})
+_TAIL_BYTES = 4096  # a record whose last line is longer is read whole
+
 
 class JournalError(EtcdTuiError):
     """The record cannot be written or read."""
@@ -239,10 +243,48 @@ def find_first_start(entries: Iterable[JournalEntry], recorded_start: float) -> 
     return min(first_step_at, recorded_start)
 
 
+def is_routine_and_over(path: str) -> bool:
+    """Return whether the record is of a run that only handled backups, and has ended for good.
+
+    Timers add such runs every night and no decision depends on them, so only the last line is read.
+    """
+    run_id = os.path.basename(path)
+    if not run_id.startswith(_ROUTINE_ID_PREFIXES):
+        return False
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        try:
+            tail = os.pread(descriptor, _TAIL_BYTES, max(0, os.fstat(descriptor).st_size - _TAIL_BYTES))
+        finally:
+            os.close(descriptor)
+    except OSError:
+        return False
+    _, has_whole_line, line = tail.rstrip().rpartition(b"\n")
+    return bool(has_whole_line) and _is_final_entry(_parse_entry(run_id, line))
+
+
+def _is_final_entry(entry: JournalEntry | None) -> bool:
+    return entry is not None and entry.kind == "finished" and entry.get_text("ending") in _FINAL_ENDINGS
+
+
+def read_outline(path: Path) -> RunRecord | None:
+    """Like ``read_record``, but a routine run that is over has only its first and last entry."""
+    lines = _read_lines(path)
+    if path.name.startswith(_ROUTINE_ID_PREFIXES):
+        outline = _parse_record(path, lines[:1] + lines[-2:])  # the file ends with a line break
+        if outline is not None and _is_final_entry(outline.entries[-1]):
+            return outline
+    return _parse_record(path, lines)
+
+
 def read_record(path: Path) -> RunRecord | None:
     """Parse a record file. Return None if it has no valid header. Raises JournalError."""
+    return _parse_record(path, _read_lines(path))
+
+
+def _read_lines(path: Path) -> list[bytes]:
     try:
-        lines = path.read_bytes().split(b"\n")
+        return path.read_bytes().split(b"\n")
     except FileNotFoundError as exc:
         raise JournalError(
             f"There is no record {path.stem} in {path.parent}.",
@@ -250,12 +292,16 @@ def read_record(path: Path) -> RunRecord | None:
         ) from exc
     except OSError as exc:
         raise JournalError(f"The record {path} cannot be read: {describe_os_error(exc)}.") from exc
+
+
+def _parse_record(path: Path, lines: Iterable[bytes]) -> RunRecord | None:
+    run_id = path.stem
     entries: list[JournalEntry] = []
     unreadable_lines = 0
     for line in lines:
         if not line.strip():
             continue
-        entry = _parse_entry(path.stem, line)
+        entry = _parse_entry(run_id, line)
         if entry is None:
             unreadable_lines += 1
         else:
@@ -271,7 +317,7 @@ def read_record(path: Path) -> RunRecord | None:
     except msgspec.ValidationError:
         return None
     return RunRecord(
-        id=path.stem,
+        id=run_id,
         kind=plan.procedure,
         cluster=plan.cluster,
         title=plan.title,

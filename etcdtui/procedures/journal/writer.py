@@ -35,6 +35,8 @@ from etcdtui.procedures.journal.reader import (
     RunHeader,
     RunRecord,
     describe_os_error,
+    is_routine_and_over,
+    read_outline,
     read_record,
 )
 from etcdtui.procedures.kinds import get_kind
@@ -125,7 +127,7 @@ class Journal:
         if not get_kind(header.procedure).exclusive or os.path.exists(self._get_record_path(procedure.id)):
             return self._open_or_resume(procedure, now)
         with _lock_directory(self.directory):
-            require_no_other_run(self.list_runs(header.cluster), header.procedure, now)
+            require_no_other_run(self.list_current_runs(header.cluster), header.procedure, now)
             return self._open_or_resume(procedure, now)
 
     def _open_or_resume(
@@ -238,11 +240,25 @@ class Journal:
         return replace(run, cluster=names[-1]) if names else run
 
     def list_runs(self, cluster: str | None = None) -> list[RunRecord]:
-        """List all runs, newest first. Unreadable files are skipped."""
+        """List all runs, newest first. Unreadable files are skipped. After years, this is slow."""
+        return self._read_runs(self._list_record_files(), read_record, cluster)
+
+    def list_current_runs(self, cluster: str | None = None) -> list[RunRecord]:
+        """List the runs that a decision can depend on: all but the routine ones that are over."""
+        paths = (path for path in self._list_record_files() if not is_routine_and_over(path))
+        return self._read_runs(paths, read_record, cluster)
+
+    def list_outlines(self) -> list[RunRecord]:
+        """List all runs for a table. The routine ones that are over lack the entries of their steps."""
+        return self._read_runs(self._list_record_files(), read_outline, None)
+
+    def _read_runs(
+        self, paths: Iterable[str], read: Callable[[Path], RunRecord | None], cluster: str | None
+    ) -> list[RunRecord]:
         runs: list[RunRecord] = []
-        for path in self._list_record_files():
+        for path in paths:
             with suppress(JournalError):
-                recorded = read_record(path)
+                recorded = read(Path(path))
                 run = self._resolve_cluster_name(recorded) if recorded else None
                 if run is not None and cluster in (None, run.cluster):
                     runs.append(run)
@@ -253,12 +269,12 @@ class Journal:
         entries = [entry for run in self.list_runs(cluster) for entry in run.entries]
         yield from sorted(entries, key=lambda entry: entry.at)
 
-    def _list_record_files(self) -> list[Path]:
+    def _list_record_files(self) -> list[str]:
         try:
             return [
-                path
-                for path in self.directory.iterdir()
-                if path.suffix == ".jsonl" and _RUN_ID_PATTERN.match(path.stem)
+                f"{self.directory}/{name}"
+                for name in os.listdir(self.directory)
+                if name.endswith(".jsonl") and _RUN_ID_PATTERN.match(name.removesuffix(".jsonl"))
             ]
         except FileNotFoundError:
             return []

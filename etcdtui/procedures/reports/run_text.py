@@ -36,7 +36,7 @@ def format_journal(
     else:
         runs = [
             run
-            for run in journal.list_runs()
+            for run in journal.list_outlines()
             if cluster in (None, run.recorded_cluster, *journal.read_assigned_clusters(run))
         ]
     if not runs and not as_json:
@@ -46,7 +46,7 @@ def format_journal(
         yield f"{'STARTED':<19}  {'STATE':<11}  {'CLUSTER':<{cluster_width}}  TITLE AND ID"
     for run in runs:
         if as_json:
-            yield from (_format_entry_as_json(run, entry) for entry in run.entries)
+            yield from (_format_entry_as_json(run, entry) for entry in journal.read_run(run.id).entries)
         elif run_id and raw:
             yield from (*_format_heading(run), *format_raw_records(run, list_step_results(run)))
         elif run_id:
