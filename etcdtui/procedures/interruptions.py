@@ -107,7 +107,8 @@ class Interruptions:
             for run in self._journal.list_current_runs(self._cluster.name):
                 if not run.abandon_reason:
                     note_takeover(self._cluster, self._journal, run)
-        runs = self._journal.list_current_runs(self._cluster.name)
+        # Pruning leaves nothing half done, and the next one removes the rest.
+        runs = (run for run in self._journal.list_current_runs(self._cluster.name) if run.kind != "prune")
         interrupted = [
             run
             for run in runs

@@ -5,6 +5,7 @@ During a long removal, it checks every few seconds whether the rules still keep 
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
@@ -18,6 +19,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PART_SUFFIX, PartialFile, lock_directory, sync_directory, translate_os_errors
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX, format_manifest_name
+from etcdtui.model.backups.listing import WRITE_IDLE_SECONDS
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.backups.origin import Origin, RunningCluster, identify_origin
@@ -76,6 +78,7 @@ damaged files and their manifests, and partial versions of any of these.
 EXIT_FILES_EXIST = 3  # the script found that the backup's files exist again
 BACKUPS_REMOVED: Final = StepChange("old backups are removed", "cannot be undone")
 _REMOVE_ORPHAN_SCRIPT = load_script("backup/remove_orphan_manifest")
+_BACKUP_DIRECTORY_PATTERN = re.compile(r"\d{4}-\d\d-\d\d_\d{6}-")
 _BACKUP_FILE_PATTERN = re.compile(
     r"(?:snapshot_\d{4}-\d\d-\d\d_\d{6}(?:__POSSIBLY_DIRTY__)?(?:\.db|\.manifest\.json)"
     r"|static_kuberesources_\d{4}-\d\d-\d\d_\d{6}(?:__POSSIBLY_DIRTY__)?\.tar\.gz)(?:\.age|\.part)?\Z"
@@ -359,6 +362,7 @@ class Pruner:
         removable = [candidate for candidate in still_removable if candidate.key in self._confirmed_keys]
         if still_removable and not self._confirmed_keys:
             return CheckResult(False, "The old backups could not be listed for confirmation. Try again.")
+        _remove_empty_local_directories(context.backup_locations.directory, context.now())
         if not removable and not self._removed:
             return CheckResult(True, f"No backups needed to be removed. {exempt_note}".rstrip())
         self._queue = removable
@@ -534,14 +538,28 @@ def _remove_local_files(directory: Path, names: Sequence[str], unless_present: S
                 "Check that directory.",
                 code=Refusal.FILE_EXISTS,
             )
-        for name in names:
-            (directory / name).unlink(missing_ok=True)
-        for pattern in AUXILIARY_FILE_PATTERNS:
-            for path in directory.glob(pattern):
-                path.unlink(missing_ok=True)
-        sync_directory(directory)
-        with suppress(OSError):  # keep the directory if it contains other files
+        auxiliary_paths = [path for pattern in AUXILIARY_FILE_PATTERNS for path in directory.glob(pattern)]
+        # As long as the manifest is left, the next run finishes the removal.
+        for path in (*(directory / name for name in names[:-1]), *auxiliary_paths, manifest_path):
+            path.unlink(missing_ok=True)
+        try:
             directory.rmdir()
+        except OSError:  # it contains other files
+            sync_directory(directory)
+        else:
+            sync_directory(directory.parent)
+
+
+def _remove_empty_local_directories(parent: Path, now: float) -> None:
+    """Remove what a kill after the last file has left. A new directory may be about to get a download."""
+    with suppress(OSError), os.scandir(parent) as entries:
+        for entry in entries:
+            with suppress(OSError):  # above all, if it is not empty
+                if (
+                    _BACKUP_DIRECTORY_PATTERN.match(entry.name)
+                    and now - entry.stat().st_mtime > WRITE_IDLE_SECONDS
+                ):
+                    os.rmdir(entry)
 
 
 def _format_counts(backup_count: int, manifest_count: int) -> str:

@@ -1,5 +1,6 @@
 """Without any setting, backups neither fill the hosts' disks nor lose a backup."""
 
+import os
 from dataclasses import replace
 from functools import partial
 
@@ -12,7 +13,7 @@ from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
 from etcdtui.procedures.backup.prune_plan import PruneRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.states import UserChoice
+from etcdtui.procedures.states import StepState, UserChoice
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.sim.cluster import NODE_2, NODE_3
@@ -121,3 +122,21 @@ def test_replacement_can_go_on_without_a_backup_that_would_cross_the_threshold(s
     assert "the kubelet evicts no pods" in " ".join(plan.reasons)
     etcdtui.complete(plan, User().answers("backup", UserChoice.SKIP))
     assert not list_snapshots(cluster)
+
+
+def test_killed_pruning_is_not_offered_for_resuming(simulate):
+    _, etcdtui = simulate()
+    etcdtui.run(etcdtui.plan(PruneRequest()), User().kill_at("thin", StepState.RUNNING))
+    assert etcdtui.operations.list_runs()[0].is_unfinished
+    assert not etcdtui.operations.list_interrupted_runs()
+
+
+def test_pruning_removes_an_empty_backup_directory_unless_it_is_new(simulate):
+    _, etcdtui = simulate()
+    parent = etcdtui.monitor.backup_locations.directory
+    age_by_name = {"2026-01-01_020000-old": 3600, "2026-01-02_020000-new": 0, "notes": 3600}
+    for name, age in age_by_name.items():
+        (parent / name).mkdir(parents=True)
+        os.utime(parent / name, (etcdtui.monitor.now() - age,) * 2)
+    etcdtui.complete(etcdtui.plan(PruneRequest()))
+    assert sorted(path.name for path in parent.iterdir()) == ["2026-01-02_020000-new", "notes"]
