@@ -20,12 +20,13 @@ from etcdtui.model.planning.node_maintenance import check_take_down_any
 from etcdtui.model.sources.wait_limits import STORES_GRACE_SECONDS
 from etcdtui.monitoring.api_server_inspection import inspect_api_server
 from etcdtui.monitoring.diagnoses import PROBE_WAIT_TIMEOUT, diagnose_members, list_members_to_diagnose
-from etcdtui.parallel import BackgroundCall, Value
+from etcdtui.parallel import BackgroundCall, Failure, Value
 from etcdtui.procedures.engine.procedure import ClusterAccess
 
 REFRESH_TIMEOUT = 10.0  # seconds to wait for all sources to be polled again
 LISTING_TIMEOUT = 60.0  # seconds for all backup locations to be listed
 MAX_PROBE_AGE_SECONDS = 10.0  # for probes that were started ahead of the question
+PROBE_RENEWAL_SECONDS = 6.0  # older ones might expire before the question
 
 _Probes = Mapping[int, MemberProbeResult]
 
@@ -38,23 +39,23 @@ class EarlyProbes:
         self._started_at = 0.0
 
     def start(self, cluster: ClusterAccess) -> None:
-        """Return at once. Probes that are still current are not repeated."""
-        if not self._is_current(cluster):
+        """Return at once. Probes that are running, or will stay current for a while, are not repeated."""
+        if not (self._call and self._call.is_running) and not self._is_younger(
+            cluster, PROBE_RENEWAL_SECONDS
+        ):
             self._started_at = cluster.now()
             probe = partial(_probe_control_plane, cluster)
             self._call = BackgroundCall("probing the members", probe, runtime=cluster.runtime)
 
     def collect(self, cluster: ClusterAccess) -> _Probes | None:
-        """Wait for the probes. Return None if they are too old, or the members show signs of a fault."""
-        if self._call is None or not self._is_current(cluster):
+        """Wait for the probes. Return None if they have failed or are too old."""
+        if self._call is None or not self._is_younger(cluster, MAX_PROBE_AGE_SECONDS):
             return None
         outcome = self._call.wait()
-        if list_members_to_diagnose(cluster.refresh_view(REFRESH_TIMEOUT)) or not isinstance(outcome, Value):
-            return None
-        return outcome.value
+        return outcome.value if isinstance(outcome, Value) else None
 
-    def _is_current(self, cluster: ClusterAccess) -> bool:
-        return self._call is not None and 0 <= cluster.now() - self._started_at <= MAX_PROBE_AGE_SECONDS
+    def _is_younger(self, cluster: ClusterAccess, seconds: float) -> bool:
+        return self._call is not None and 0 <= cluster.now() - self._started_at <= seconds
 
 
 def observe_for_take_down(cluster: ClusterAccess, early_probes: EarlyProbes | None = None) -> ClusterView:
@@ -65,13 +66,23 @@ def observe_for_take_down(cluster: ClusterAccess, early_probes: EarlyProbes | No
     """
     started_at = cluster.now()
     probes = early_probes.collect(cluster) if early_probes else None
-    if probes is None:
+    # Early probes may be from before a fault that the members show by now.
+    if probes is None or list_members_to_diagnose(view := _refresh_everything(cluster)):
         probes = _probe_control_plane(cluster)
-        cluster.refresh_view(REFRESH_TIMEOUT)
-    view = replace(cluster.refresh_backup_listings(STORES_GRACE_SECONDS), probes=probes)
-    if _depends_on_late_listing(view, started_at):
-        view = replace(cluster.refresh_backup_listings(LISTING_TIMEOUT), probes=probes)
-    return view
+        view = _refresh_everything(cluster)
+    if _depends_on_late_listing(replace(view, probes=probes), started_at):
+        view = cluster.refresh_backup_listings(LISTING_TIMEOUT)
+    return replace(view, probes=probes)
+
+
+def _refresh_everything(cluster: ClusterAccess) -> ClusterView:
+    """Poll the sources and list the backups at the same time."""
+    list_backups = partial(cluster.refresh_backup_listings, STORES_GRACE_SECONDS)
+    listing = BackgroundCall("listing the backups", list_backups, runtime=cluster.runtime)
+    cluster.refresh_view(REFRESH_TIMEOUT)
+    if isinstance(outcome := listing.wait(), Failure):
+        raise outcome.error
+    return cluster.view()
 
 
 def _depends_on_late_listing(view: ClusterView, since: float) -> bool:

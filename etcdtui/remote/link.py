@@ -27,6 +27,7 @@ MAX_BYTES_PER_SECOND = 200e6  # disks and digests limit a faster link
 ASSUMED_RATIO = 3.5  # within a factor of 2 of databases that compress 2 to 7 times
 TRANSFER_ROUND_TRIPS = 15  # for the commands before and after the data
 NEARBY_ROUND_TRIP_SECONDS = 0.002
+FAR_ROUND_TRIP_SECONDS = 0.01  # from here on a probe takes seconds, and compression nearly always wins
 BUSY_SECONDS = 3.0  # for which a transfer's last bytes may still delay others
 BUSY_ALLOWANCE_SECONDS = 5.0  # added to the timeouts of polls, for the queue in a router
 MAX_MEASUREMENT_AGE_SECONDS = 600.0
@@ -134,7 +135,8 @@ class Link:
         if size is not None and size < MIN_COMPRESSED_BYTES:
             return ()
         is_large = (size or 0) >= MIN_PROBED_BYTES
-        if is_large and self._is_distant and self._get_speed(direction) is None:
+        is_in_doubt = self._is_distant and self._round_trip < FAR_ROUND_TRIP_SECONDS
+        if is_large and is_in_doubt and self._get_speed(direction) is None:
             self._probe(direction, "")
         speed = self._get_speed(direction)
         if speed is None:

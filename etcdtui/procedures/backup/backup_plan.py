@@ -25,6 +25,7 @@ from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.planning.node_maintenance import check_take_down_any
 from etcdtui.model.planning.rehearsals import RehearsalState, assess_rehearsals
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.script_errors import ETCDCTL_BUSY_ERROR
 from etcdtui.procedures.backup import checks, host_selection, verified_copies
@@ -33,7 +34,7 @@ from etcdtui.procedures.backup.downloads import download
 from etcdtui.procedures.backup.downloads.local_copy import make_local_copy_condition
 from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE, build_forced_backup_script
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
-from etcdtui.procedures.backup.reboot_answer import REBOOT_STEP_TITLE, make_answer_step, probe_during
+from etcdtui.procedures.backup.reboot_answer import REBOOT_STEP_TITLE, make_answer_step, probe_towards_end
 from etcdtui.procedures.backup.script_errors import make_error_explainer
 from etcdtui.procedures.backup.second_node import (
     choose_second_node,
@@ -43,7 +44,11 @@ from etcdtui.procedures.backup.second_node import (
 )
 from etcdtui.procedures.backup.spare_copies import may_exceed_default
 from etcdtui.procedures.backup.store_copies import make_upload_change, upload_to_store
-from etcdtui.procedures.backup.transfer_times import add_transfer_times, summarise_transfer_times
+from etcdtui.procedures.backup.transfer_times import (
+    MIN_ESTIMATED_BYTES,
+    add_transfer_times,
+    summarise_transfer_times,
+)
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, get_debug_pod_node
 from etcdtui.procedures.engine.deferred import deferred_work
@@ -120,7 +125,9 @@ class BackupRequest:
             second_node=second_node,
             force=is_api_down_beside_etcd(context.view) if self.force is None else self.force,
         )
-        decision = add_transfer_times(procedure.get_decision(BackupDecision), context.cluster)
+        decision = procedure.get_decision(BackupDecision)
+        if decision.expected >= MIN_ESTIMATED_BYTES:
+            decision = add_transfer_times(decision, context.cluster)
         has_slow_steps = bool(decision.second or decision.stores or decision.thin)
         runs_on_host = any(listing.location.on_host for listing in context.view.locations)
         decision = replace(decision, answers_early=has_slow_steps and not runs_on_host)
@@ -402,7 +409,9 @@ def make_check_files_step(decision: BackupDecision) -> Step:
         title=f"Check both files on {decision.host}",
         explanation="The snapshot must match its checksum, and the resources archive must unpack.",
         host=decision.host,
-        goal=Goal(checks.check_backup_on_host(decision), timeout=5.0, needs_pod=False),
+        goal=Goal(
+            checks.check_backup_on_host(decision), timeout=5.0, polls=PollScope.NOTHING, needs_pod=False
+        ),
         skippable=False,
     )
 
@@ -417,7 +426,7 @@ def make_copy_steps(decision: BackupDecision, probes: EarlyProbes | None = None)
     resolve_paths = download.resolve_backup_paths(decision)
     copy, verify = download.download_backup_files(decision), download.verify_local_backup(resolve_paths)
     if probes:
-        copy, verify = probe_during(copy, probes), probe_during(verify, probes)
+        copy, verify = probe_towards_end(copy, probes), probe_towards_end(verify, probes)
     cancel_note = Advice(
         "Copied data is kept.", explain_hint(format_key(WriteKey.RESUME), "continues from there")
     )

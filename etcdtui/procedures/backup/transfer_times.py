@@ -12,6 +12,7 @@ from etcdtui.remote.link import estimate_download, estimate_upload
 from etcdtui.text import format_duration
 
 MIN_SHOWN_SECONDS = 3.0
+MIN_ESTIMATED_BYTES = 512 << 20  # for a smaller backup, measuring the link would add much to its time
 
 
 def add_transfer_times(decision: BackupDecision, cluster: ClusterAccess) -> BackupDecision:

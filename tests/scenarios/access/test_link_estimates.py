@@ -23,8 +23,16 @@ def test_distant_host_uses_compressors_that_outrun_the_link(simulate, speed, cod
     cluster, etcdtui = simulate()
     cluster.link_speeds = (speed, speed)
     link = Link(etcdtui.monitor.runner(HOST), tuple, etcdtui.runtime)
-    link.record_round_trip(0.05)
+    link.record_round_trip(0.005)
     assert link.choose_codecs(Direction.DOWN, SIZE) == codecs
+
+
+def test_transfer_from_a_far_host_is_compressed_without_a_probe(simulate):
+    cluster, etcdtui = simulate()
+    link, started_at = Link(etcdtui.monitor.runner(HOST), tuple, etcdtui.runtime), cluster.now
+    link.record_round_trip(0.05)
+    assert link.choose_codecs(Direction.DOWN, SIZE) == ("zstd", "gzip")
+    assert cluster.now == started_at
 
 
 def test_transfer_to_a_nearby_host_is_neither_probed_nor_compressed(simulate):

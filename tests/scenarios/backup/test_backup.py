@@ -165,9 +165,11 @@ def test_running_second_copy_can_be_skipped_and_leaves_no_files(simulate, monkey
     assert_backed_up(cluster, etcdtui, plan.decision.host)
 
 
-def test_plan_gives_the_times_of_the_measured_link(simulate):
+def test_only_the_plan_of_a_large_backup_gives_the_times_of_the_measured_link(simulate, monkeypatch):
     cluster, etcdtui = simulate(ssh=True)
     cluster.link_speeds = (2.5e6, 0.625e6)
+    assert etcdtui.plan(BackupRequest()).get_step("bring").estimate == 0
+    monkeypatch.setattr("etcdtui.procedures.backup.backup_plan.MIN_ESTIMATED_BYTES", 1)
     plan = etcdtui.plan(BackupRequest())
     assert 0 < plan.get_step("bring").estimate < plan.get_step("second node").estimate
     large = replace(plan.decision, expected=2 * 10**9)  # the simulated data compresses four times

@@ -190,7 +190,8 @@ class FakeListingContext(FakeContext):
             for location_view in location_views
             if location_view.location.is_host
         )
-        return replace(self.current_view, hosts=hosts, locations=location_views)
+        self.current_view = replace(self.current_view, hosts=hosts, locations=location_views)
+        return self.current_view
 
     def _make_host_view(self, location_view: LocationView) -> HostView:
         files = tuple(file for copy in location_view.copies.value or () for file in copy.file_set.files)

@@ -363,10 +363,11 @@ class SwitchableHost(LocalRunner):
 def test_backup_completes_when_the_host_fails_after_the_download(sandbox):
     host = sandbox.context.runners[HOST] = SwitchableHost(HOST)
     skip = UserAnswer(UserChoice.SKIP, "it died")
-    sandbox.context.unreachable_locations = (HOST,)
-    finished, _ = sandbox.take_backup(
-        user=react_to_step("bring", "done", lambda _: setattr(host, "off", True), skip)
-    )
+
+    def switch_off(_):
+        host.off, sandbox.context.unreachable_locations = True, (HOST,)
+
+    finished, _ = sandbox.take_backup(user=react_to_step("bring", "done", switch_off, skip))
     assert finished.ending is Ending.DONE
     assert "is verified and stored on this machine and in “share”" in finished.message
     assert sandbox.has_identical_copies(sandbox.store_copy)
