@@ -107,12 +107,15 @@ class Operations(RestoreOperations):
 
     def list_run_entries(self, *, asks_hosts: bool) -> tuple[HistoryEntry, ...]:
         """List the recent runs for the history, with those of other machines. Raises JournalError."""
+        from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS
         from etcdtui.procedures.engine.finished_runs import read_finished_runs
         from etcdtui.procedures.reports.history.run_entries import list_run_entries
 
         if asks_hosts:
             self._finished_runs |= {run.id: run for run in read_finished_runs(self._cluster)}
-        return list_run_entries(self.list_runs(), self._finished_runs.values(), self._cluster.view().started)
+        started_at = self._cluster.view().started
+        runs = self._journal.list_current_runs(self._cluster.name, since=started_at - RECENT_SECONDS)
+        return list_run_entries(runs, self._finished_runs.values(), started_at)
 
     def save_incident(self, incident: Incident) -> Path:
         """Save an incident report as Markdown in the state directory, and return its path.

@@ -243,8 +243,8 @@ def find_first_start(entries: Iterable[JournalEntry], recorded_start: float) -> 
     return min(first_step_at, recorded_start)
 
 
-def is_routine_and_over(path: str) -> bool:
-    """Return whether the record is of a run that only handled backups, and has ended for good.
+def is_routine_and_over(path: str, before: float) -> bool:
+    """Return whether the record is of a run that only handled backups, and ended for good before that time.
 
     Timers add such runs every night and no decision depends on them, so only the last line is read.
     """
@@ -260,11 +260,12 @@ def is_routine_and_over(path: str) -> bool:
     except OSError:
         return False
     _, has_whole_line, line = tail.rstrip().rpartition(b"\n")
-    return bool(has_whole_line) and _is_final_entry(_parse_entry(run_id, line))
+    entry = _parse_entry(run_id, line) if has_whole_line else None
+    return entry is not None and _is_final_entry(entry) and entry.at < before
 
 
-def _is_final_entry(entry: JournalEntry | None) -> bool:
-    return entry is not None and entry.kind == "finished" and entry.get_text("ending") in _FINAL_ENDINGS
+def _is_final_entry(entry: JournalEntry) -> bool:
+    return entry.kind == "finished" and entry.get_text("ending") in _FINAL_ENDINGS
 
 
 def read_outline(path: Path) -> RunRecord | None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import fcntl
 import json
+import math
 import os
 import re
 import tempfile
@@ -243,9 +244,9 @@ class Journal:
         """List all runs, newest first. Unreadable files are skipped. After years, this is slow."""
         return self._read_runs(self._list_record_files(), read_record, cluster)
 
-    def list_current_runs(self, cluster: str | None = None) -> list[RunRecord]:
-        """List the runs that a decision can depend on: all but the routine ones that are over."""
-        paths = (path for path in self._list_record_files() if not is_routine_and_over(path))
+    def list_current_runs(self, cluster: str | None = None, since: float = math.inf) -> list[RunRecord]:
+        """List the runs that a decision may need: all but the routine ones that were over by ``since``."""
+        paths = (path for path in self._list_record_files() if not is_routine_and_over(path, since))
         return self._read_runs(paths, read_record, cluster)
 
     def list_outlines(self) -> list[RunRecord]:

@@ -39,6 +39,7 @@ def test_only_routine_runs_that_are_over_are_not_current(tmp_path, run_id, endin
     write_run(journal, run_id, ending)
     (run,) = journal.list_runs()
     assert journal.list_current_runs() == ([run] if is_current else [])
+    assert journal.list_current_runs(since=NOW) == [run]
     assert [*map(format_run_summary, journal.list_outlines())] == [format_run_summary(run)]
 
 
