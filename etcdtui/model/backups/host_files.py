@@ -169,6 +169,8 @@ def group_files_into_sets(
         )
         for (host, directory, stamp, dirty), files_of_set in groups.items()
     ]
+    if len(sets) < 2:  # as in each local directory, which saves working out its time
+        return tuple(sets)
     return tuple(
         sorted(
             sets,

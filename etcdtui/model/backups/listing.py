@@ -72,6 +72,8 @@ def build_backup_copies(
     used_manifests = {(copy.file_set.directory, format_manifest_name(copy.file_set)) for copy in copies}
     orphans = [file for key, file in manifests.items() if key not in used_manifests and file in readings]
     copies += [_make_orphan_copy(location, file, readings[file]) for file in orphans]
+    if len(copies) < 2:  # as in each local directory, which saves working out its time
+        return tuple(copies)
     return tuple(
         sorted(
             copies,

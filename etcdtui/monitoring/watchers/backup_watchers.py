@@ -1,7 +1,7 @@
 """Polls the backup locations: this machine every 5 s, each store every 5 min, and the manifests on hosts.
 
-A failure is recorded in the location's reading. A remote manifest is read only once, and cached by its name,
-size and modification time. A local one is read at every poll, and parsed only if its bytes have changed.
+A failure is recorded in the location's reading. Each manifest is read only once. A remote one is cached by
+its name, size and modification time, and a local one also by its inode and change time, which no tool resets.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import NamedTuple
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import CommandFailed, EtcdTuiError, Forbidden, NotFound, UnexpectedOutput
 from etcdtui.model.backups.copy_readings import CopyReading
-from etcdtui.model.backups.file_names import make_safe_name
+from etcdtui.model.backups.file_names import format_manifest_name, make_safe_name
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.listing import (
     MAX_MANIFEST_BYTES,
@@ -29,7 +29,6 @@ from etcdtui.model.backups.listing import (
     parse_manifest,
 )
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind
-from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
@@ -48,13 +47,14 @@ from etcdtui.stores.directory import DirectoryStore
 PUBLISH_INTERVAL = 2.0  # seconds between updates of the view while manifests are being read
 MANIFEST_READ_TIMEOUT = 12.0  # seconds for one batch of manifests from a host
 STORE_RETRY_INTERVAL = 30.0  # Seconds until a store is polled again if it failed or has unreadable manifests.
+SETTLE_SECONDS = 2.0  # a second change within one tick of a file system's clock leaves the same change time
 OpenStore = Callable[[], BackupStore]
 
 
 class _DirectoryScan(NamedTuple):
-    """The backups in one local directory, and a hash of everything that they were built from."""
+    """The backups in one local directory, and a hash of the status of the directory and their files."""
 
-    fingerprint: int | None  # None if the passing of time can change them
+    fingerprint: int | None  # None if the scan must not be reused
     copies: tuple[BackupCopy, ...]
 
 
@@ -168,34 +168,54 @@ def list_backup_directory(location: Location, directory: Path, now: float) -> tu
 def _scan_directory(
     location: Location, directory: str, now: float, previous: _DirectoryScan | None
 ) -> _DirectoryScan:
-    """Return ``previous`` if the files and the bytes of the manifests are the same. Raises OSError."""
+    """Return ``previous`` if nothing has changed. Raises OSError."""
+    if previous is not None and previous.fingerprint is not None:
+        with suppress(OSError):
+            if previous.fingerprint == _take_fingerprint(directory, previous.copies, os.lstat):
+                return previous
+    settled_at = time.time() - SETTLE_SECONDS
     try:
+        stats = {directory: os.lstat(directory)}
         with os.scandir(directory) as entries:
-            stats = {entry.name: entry.stat(follow_symlinks=False) for entry in entries}
+            stats |= {entry.path: entry.stat(follow_symlinks=False) for entry in entries}
     except FileNotFoundError:
         return _DirectoryScan(None, ())
-    rows = [
-        (name, file_stat.st_size, file_stat.st_mtime, stat.S_IMODE(file_stat.st_mode))
-        for name, file_stat in stats.items()
-        if stat.S_ISREG(file_stat.st_mode)
+    files = [
+        ListedFile(
+            "here",
+            directory,
+            os.path.basename(path),
+            status.st_size,
+            status.st_mtime,
+            stat.S_IMODE(status.st_mode),
+        )
+        for path, status in stats.items()
+        if stat.S_ISREG(status.st_mode)
     ]
-    contents = {
-        name: _read_local_manifest(f"{directory}/{name}")
-        for name, *_ in rows
-        if name.endswith(MANIFEST_SUFFIX)
-    }
-    fingerprint = hash((*rows, *contents.values()))
-    if previous is not None and previous.fingerprint == fingerprint:
-        return previous
-    files = [ListedFile(LOCAL_MACHINE.name, directory, *row) for row in rows]
-    readings = {
-        file: parse_manifest(content, file.name)
-        if isinstance(content := contents[file.name], bytes)
-        else content
-        for file in filter(is_manifest, files)
-    }
+    readings = {file: _read_local_manifest(file) for file in files if is_manifest(file)}
     copies = build_backup_copies(location, files, readings, now)
-    return _DirectoryScan(fingerprint if all(copy.is_complete for copy in copies) else None, copies)
+    timed_paths = (directory, *(f"{directory}/{file.name}" for file in readings))
+    is_settled = all(stats[path].st_ctime < settled_at for path in timed_paths)
+    if is_settled and all(copy.is_complete and not copy.manifest_error for copy in copies):
+        return _DirectoryScan(_take_fingerprint(directory, copies, stats.__getitem__), copies)
+    return _DirectoryScan(None, copies)
+
+
+def _take_fingerprint(
+    directory: str, copies: Iterable[BackupCopy], get_status: Callable[[str], os.stat_result]
+) -> int:
+    """Only the manifests' contents are listed, so a new hard link to a snapshot is no change."""
+    facts: list[object] = []
+    timed_paths = [directory]
+    for copy in copies:
+        for file in copy.file_set.files:
+            status = get_status(f"{directory}/{copy.get_stored_name(file)}")
+            facts += (status.st_size, status.st_mtime_ns, status.st_mode)
+        if copy.manifest:
+            timed_paths.append(f"{directory}/{format_manifest_name(copy.file_set)}")
+    for status in map(get_status, timed_paths):
+        facts += (status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
+    return hash(tuple(facts))
 
 
 class StoreWatcher(LocationWatcher):
@@ -390,14 +410,12 @@ class BackupWatchers:
         return self.is_location_watcher(watcher) or self.is_manifest_watcher(watcher)
 
 
-def _read_local_manifest(path: str) -> bytes | ManifestReading:
-    """Return its bytes, or a reading with the reason why it cannot be read."""
+def _read_local_manifest(file: ListedFile) -> ManifestReading:
+    path = f"{file.directory}/{file.name}"
     try:
         fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
-        try:
-            return os.read(fd, MAX_MANIFEST_BYTES + 1)  # a file object would cost twice as many system calls
-        finally:
-            os.close(fd)
+        with open(fd, "rb", buffering=0) as stream:
+            return parse_manifest(stream.read(min(file.size, MAX_MANIFEST_BYTES) + 1), file.name)
     except OSError as exc:
         return ManifestReading(error=f"{path} cannot be read: {exc.strerror or exc}.")
 

@@ -270,11 +270,15 @@ def _is_final_entry(entry: JournalEntry) -> bool:
 
 def read_outline(path: Path) -> RunRecord | None:
     """Like ``read_record``, but a routine run that is over has only its first and last entry."""
-    lines = _read_lines(path)
-    if path.name.startswith(_ROUTINE_ID_PREFIXES):
-        outline = _parse_record(path, lines[:1] + lines[-2:])  # the file ends with a line break
-        if outline is not None and _is_final_entry(outline.entries[-1]):
-            return outline
+    run_id, lines = path.stem, _read_lines(path)
+    if run_id.startswith(_ROUTINE_ID_PREFIXES) and len(lines) > 2:  # the file ends with a line break
+        first, last = _parse_entry(run_id, lines[0]), _parse_entry(run_id, lines[-2])
+        if first and last and _is_final_entry(last) and not lines[-1]:
+            header = JournalEntry(
+                run_id, first.at, first.kind, facts={**first.facts, "steps": (), "reasons": ()}
+            )
+            if outline := _build_record(path, [header, last], 0):
+                return outline
     return _parse_record(path, lines)
 
 
@@ -307,6 +311,10 @@ def _parse_record(path: Path, lines: Iterable[bytes]) -> RunRecord | None:
             unreadable_lines += 1
         else:
             entries.append(entry)
+    return _build_record(path, entries, unreadable_lines)
+
+
+def _build_record(path: Path, entries: list[JournalEntry], unreadable_lines: int) -> RunRecord | None:
     header = next((candidate for candidate in entries if candidate.kind == "header"), None)
     if header is None:
         return None
@@ -318,7 +326,7 @@ def _parse_record(path: Path, lines: Iterable[bytes]) -> RunRecord | None:
     except msgspec.ValidationError:
         return None
     return RunRecord(
-        id=run_id,
+        id=header.run,
         kind=plan.procedure,
         cluster=plan.cluster,
         title=plan.title,
@@ -345,10 +353,10 @@ def _read_parameters(header: RunHeader) -> Mapping[str, Any]:
 
 def _parse_entry(run_id: str, line: bytes) -> JournalEntry | None:
     try:
-        raw = json.loads(line)
-        facts = {key: value for key, value in raw.items() if key not in {"at", "kind", "step"}}
-        time.localtime(raw["at"])  # reject a time that cannot be displayed
-        return JournalEntry(run_id, float(raw["at"]), str(raw["kind"]), str(raw.get("step", "")), facts)
+        facts = json.loads(line)
+        at, kind, step = facts.pop("at"), facts.pop("kind"), facts.pop("step", "")
+        time.localtime(at)  # reject a time that cannot be displayed
+        return JournalEntry(run_id, float(at), str(kind), str(step), facts)
     except ArithmeticError, AttributeError, KeyError, OSError, RecursionError, TypeError, ValueError:
         return None
 

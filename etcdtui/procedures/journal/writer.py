@@ -230,7 +230,8 @@ class Journal:
         A cluster has several names if it is reached by routes that are not known to lead to the same one.
         """
         try:
-            names = json.loads(run.path.with_suffix(_ASSIGNMENT_SUFFIX).read_bytes())
+            with open(f"{self.directory}/{run.id}{_ASSIGNMENT_SUFFIX}", "rb") as file:  # Path is slower
+                names = json.load(file)
         except OSError, RecursionError, ValueError:
             return ()
         return tuple(map(str, names)) if isinstance(names, list) else ()

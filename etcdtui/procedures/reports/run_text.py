@@ -37,7 +37,7 @@ def format_journal(
         runs = [
             run
             for run in journal.list_outlines()
-            if cluster in (None, run.recorded_cluster, *journal.read_assigned_clusters(run))
+            if cluster is None or cluster in (run.recorded_cluster, *journal.read_assigned_clusters(run))
         ]
     if not runs and not as_json:
         yield f"The journal in {journal.directory} is empty."

@@ -57,6 +57,7 @@ SMALL_MANIFEST = make_manifest(
     snapshot=ManifestFile(FILE_NAMES[0], 544, "a" * 64), resources=ManifestFile(FILE_NAMES[1], 100, "b" * 64)
 )
 MANIFEST_CONTENT = json.dumps(manifest_to_json(SMALL_MANIFEST)).encode()
+SETTLE_SECONDS = "etcdtui.monitoring.watchers.backup_watchers.SETTLE_SECONDS"
 LONG_AGO = time.time() - 86400
 NEXUS = Location(LocationKind.STORE, "nexus")
 
@@ -180,7 +181,8 @@ class TestLocalBackups:
         poll_once(watcher)
         assert list_copies(state) == ()
 
-    def test_truncated_file_is_noticed_by_a_scheduled_poll(self, tmp_path):
+    def test_truncated_file_is_noticed_by_a_scheduled_poll(self, tmp_path, monkeypatch):
+        monkeypatch.setattr(SETTLE_SECONDS, -1.0)
         state = make_state()
         directory = write_backup_files(tmp_path / f"{STAMP}-m1")
         watcher = LocalBackupsWatcher(tmp_path, state)
@@ -189,18 +191,26 @@ class TestLocalBackups:
         poll_once(watcher)
         assert not list_copies(state)[0].is_verified
 
-    def test_manifest_damaged_in_place_is_noticed_although_its_size_and_time_are_the_same(self, tmp_path):
+    @pytest.mark.parametrize("is_cached", [True, False])
+    def test_manifest_damaged_in_place_is_noticed_although_its_size_and_time_are_the_same(
+        self, tmp_path, monkeypatch, is_cached
+    ):
+        if is_cached:
+            monkeypatch.setattr(SETTLE_SECONDS, -1.0)
         state = make_state()
         manifest = write_backup_files(tmp_path / f"{STAMP}-m1") / MANIFEST_NAME
         watcher, before = LocalBackupsWatcher(tmp_path, state), manifest.stat()
         poll_once(watcher)
-        with manifest.open("r+b") as file:
-            file.write(b"x")
-        os.utime(manifest, ns=(before.st_atime_ns, before.st_mtime_ns))
+        while True:
+            manifest.write_bytes(b"x" + MANIFEST_CONTENT[1:])
+            os.utime(manifest, ns=(before.st_atime_ns, before.st_mtime_ns))
+            if not is_cached or manifest.stat().st_ctime_ns != before.st_ctime_ns:  # the clock has ticked
+                break
         poll_once(watcher)
         assert list_copies(state)[0].manifest_error
 
-    def test_unchanged_manifest_is_not_parsed_again_even_by_a_requested_poll(self, tmp_path):
+    def test_unchanged_manifest_is_not_parsed_again_even_by_a_requested_poll(self, tmp_path, monkeypatch):
+        monkeypatch.setattr(SETTLE_SECONDS, -1.0)
         state = make_state()
         write_backup_files(tmp_path / f"{STAMP}-m1")
         watcher = LocalBackupsWatcher(tmp_path, state)
