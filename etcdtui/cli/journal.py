@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from contextlib import suppress
 
 from etcdtui.cli.options import Commands, SharedOptions
-from etcdtui.cli.terminal_output import wrap_for_terminal
+from etcdtui.cli.terminal_output import is_terminal, wrap_for_terminal
 from etcdtui.errors import ConfigError
 
 
@@ -46,11 +47,11 @@ def _run_journal_command(options: argparse.Namespace) -> int:
     journal = Journal(get_state_directory() / "journal")
     if "cluster" in options:
         _claim_runs_under_former_names(options)
-    wrap_column = 0
+    wrap_column, is_wrapped = 0, is_terminal(sys.stdout) and not (options.json or options.id)
     for line in format_journal(
         journal, options.id, cluster=vars(options).get("cluster"), as_json=options.json, raw=options.raw
     ):
-        if options.json or options.id:
+        if not is_wrapped:
             print(line)
         else:
             if not wrap_column and "WHAT" in line:  # the header: long rows wrap under this column

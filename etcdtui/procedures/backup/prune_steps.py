@@ -173,7 +173,9 @@ def _is_managed_elsewhere(view: ClusterView, locations: BackupLocations, copy: B
     Such backups are left to their owners and do not count towards a rule.
     """
     if copy.location.kind is LocationKind.LOCAL:
-        return locations.is_in_former_directory(copy.file_set.directory)
+        return bool(locations.former_directories) and locations.is_in_former_directory(
+            copy.file_set.directory
+        )
     if not copy.location.is_host:
         return False
     facts = next((host.facts.value for host in view.hosts if host.name == copy.location.name), None)
@@ -276,9 +278,10 @@ def _find_orphaned_manifests(view: ClusterView, locations: BackupLocations) -> I
             continue
         for copy in location_view.copies.value or ():
             manifest = copy.manifest
+            if manifest is None or copy.file_set.files:
+                continue
             is_from_this_cluster = _determine_origin(copy, cluster) is Origin.THIS
-            is_ours = is_from_this_cluster and not _is_managed_elsewhere(view, locations, copy)
-            if manifest is None or copy.file_set.files or not is_ours:
+            if not is_from_this_cluster or _is_managed_elsewhere(view, locations, copy):
                 continue
             expected_name = manifest.snapshot.name.removesuffix(".db") + MANIFEST_SUFFIX
             if format_manifest_name(copy.file_set) == expected_name:

@@ -30,6 +30,7 @@ SCHEMA_VERSION = 2  # of the parameters in a header; ``migration`` reads version
 OLDEST_RESUMABLE_VERSION = (0, 9, 0)
 
 _ROUTINE_ID_PREFIXES = ("backup-", "bring-", "fetch-", "prune-", "upload-")
+_ENDING_BY_NAME = {ending.value: ending for ending in Ending}
 _FINAL_ENDINGS = frozenset({Ending.DONE, Ending.REFUSED, Ending.CANCELLED})
 _TAIL_BYTES = 4096  # a record whose last line is longer is read whole
 
@@ -126,9 +127,8 @@ class RunRecord:
     def ending(self) -> Ending | None:
         """How the run ended, or None if it has not ended."""
         for entry in reversed(self.entries):
-            if entry.kind == "finished":
-                with suppress(ValueError):
-                    return Ending(entry.get_text("ending"))
+            if entry.kind == "finished" and (ending := _ENDING_BY_NAME.get(entry.get_text("ending"))):
+                return ending
             if entry.kind == "resumed":
                 return None
         return None

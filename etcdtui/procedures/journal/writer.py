@@ -229,9 +229,11 @@ class Journal:
 
         A cluster has several names if it is reached by routes that are not known to lead to the same one.
         """
+        path = f"{self.directory}/{run.id}{_ASSIGNMENT_SUFFIX}"
+        if not os.access(path, os.F_OK):  # as for nearly every run, and much cheaper than an exception
+            return ()
         try:
-            with open(f"{self.directory}/{run.id}{_ASSIGNMENT_SUFFIX}", "rb") as file:  # Path is slower
-                names = json.load(file)
+            names = json.loads(Path(path).read_bytes())
         except OSError, RecursionError, ValueError:
             return ()
         return tuple(map(str, names)) if isinstance(names, list) else ()
