@@ -82,8 +82,6 @@ class _StoreObjectSource:
             is_retryable = isinstance(error, Unreachable) or error.retryable
             if is_retryable and failures < len(self._retry_delays):
                 return self._retry_delays[failures]
-            # The store's own hint is about uploads.
-            error.hint = f"Check {self.location} and the connection to it."
         raise error
 
     def make_corruption_error(self, reason: str) -> DigestMismatch:

@@ -19,7 +19,7 @@ from typing import NamedTuple
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import CommandFailed, EtcdTuiError, Forbidden, NotFound, UnexpectedOutput
 from etcdtui.model.backups.copy_readings import CopyReading
-from etcdtui.model.backups.file_names import format_manifest_name, make_safe_name
+from etcdtui.model.backups.file_names import format_manifest_name
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.listing import (
     MAX_MANIFEST_BYTES,
@@ -42,6 +42,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.base import BackupStore, StoreFault
+from etcdtui.stores.cluster_listing import ClusterLister, StoreListing
 from etcdtui.stores.directory import DirectoryStore
 
 PUBLISH_INTERVAL = 2.0  # seconds between updates of the view while manifests are being read
@@ -225,7 +226,7 @@ class StoreWatcher(LocationWatcher):
 
     def __init__(self, name: str, cluster: str, open_store: OpenStore, state: ClusterState) -> None:
         super().__init__(Location(LocationKind.STORE, name), state)
-        self._prefix = make_safe_name(cluster)
+        self._lister = ClusterLister(cluster)
         self._open_store = open_store
         self._store: BackupStore | None = None
         self._manifests: dict[ListedFile, ManifestReading] = {}
@@ -235,7 +236,8 @@ class StoreWatcher(LocationWatcher):
         """List the store, and read the manifests that are not cached, newest first."""
         if self._store is None:
             self._store = self._open_store()
-        files = self._list_files(self._store)
+        listing = self._lister.list_files(self._store, self.location.name)
+        files = list(listing.files)
         if isinstance(self._store, DirectoryStore) and self._store.is_on_own_disk():
             self.state.add_own_location(self.location)
         manifests = sorted(filter(is_manifest, files), key=lambda file: file.directory, reverse=True)
@@ -249,7 +251,7 @@ class StoreWatcher(LocationWatcher):
             if file in self._manifests:
                 continue
             if time.monotonic() - published_at > PUBLISH_INTERVAL:
-                self._publish_listing(files)
+                self._publish_listing(listing, files)
                 published_at = time.monotonic()
             try:
                 raw = _read_stored_manifest(self._store, f"{file.directory}/{file.name}")
@@ -260,7 +262,7 @@ class StoreWatcher(LocationWatcher):
             except (StoreFault, Forbidden, UnexpectedOutput) as error:
                 self._manifests[file] = ManifestReading(error=error.message)
                 self._failed_manifests.add(file)
-        self._publish_listing(files)
+        self._publish_listing(listing, files)
         self.period = STORE_RETRY_INTERVAL if self._failed_manifests else type(self).period
 
     def record_error(self, error: EtcdTuiError) -> None:
@@ -268,17 +270,9 @@ class StoreWatcher(LocationWatcher):
         self.period = STORE_RETRY_INTERVAL
         super().record_error(error)
 
-    def _list_files(self, store: BackupStore) -> list[ListedFile]:
-        files = []
-        for stored in store.list(self._prefix):
-            directory, _, name = stored.name.rpartition("/")
-            files.append(ListedFile(self.location.name, directory, name, stored.size, stored.modified or 0.0))
-        return files
-
-    def _publish_listing(self, files: Sequence[ListedFile]) -> None:
-        self.state.record_listing(
-            self.location, build_backup_copies(self.location, files, self._manifests, self.state.clock())
-        )
+    def _publish_listing(self, listing: StoreListing, files: Sequence[ListedFile]) -> None:
+        copies = build_backup_copies(self.location, files, self._manifests, self.state.clock())
+        self.state.record_listing(self.location, listing.mark_archived(copies), listing.search_gap)
 
 
 class HostManifestsWatcher(Watcher):

@@ -61,6 +61,7 @@ from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
 from etcdtui.stores.backup_locations import BackupLocations
+from etcdtui.stores.kept_versions import describe_kept_versions
 from etcdtui.text import format_count, format_duration, format_size, join_with_and, sanitize
 
 REMOVE_TIMEOUT = 60.0  # seconds for removing files on a host
@@ -389,6 +390,11 @@ class Pruner:
         A backup has told the user by now that a node can reboot.
         """
         errors, warnings = [], []
+        copies = (candidate.copy for candidate in reversed(self._queue) if candidate.copy.file_set.files)
+        for location, copy in {copy.location: copy for copy in copies}.items():
+            if location.kind is LocationKind.STORE:
+                open_store = context.backup_locations.get_store(location.name).open
+                warnings.append(describe_kept_versions(open_store, copy))
         while self._queue:
             report.check_before_change()
             candidate = self._queue.pop(0)

@@ -16,6 +16,7 @@ OUTCOME_SYMBOLS = {
     CheckOutcome.FAILED: ("✗", Role.BAD),
     CheckOutcome.NOT_APPLICABLE: ("–", Role.MUTED),
 }
+_UNREADABLE_STATUS = "▲ not readable", Role.WARN
 _INCOMPLETE_LABELS = {
     Completeness.ONLY_SNAPSHOT: "✗ no resources",
     Completeness.ONLY_RESOURCES: "✗ no snapshot",
@@ -73,6 +74,8 @@ def format_backup_status(backup: Backup, is_foreign: bool | None) -> Span:
         return "▲ other cluster", Role.WARN
     if not backup.is_complete:
         return _format_incomplete_status(backup.copies[0])
+    if all(copy.read_error for copy in backup.copies):
+        return _UNREADABLE_STATUS
     label, role = ("✓ verified", Role.GOOD) if backup.is_verified else format_unverified_status(backup)
     if backup.is_pre_restore or backup.is_pre_update:
         occasion = "pre-restore" if backup.is_pre_restore else "pre-update"
@@ -113,6 +116,8 @@ def format_copy_status(copy: BackupCopy) -> Span:
     """Return a label for the state of a single copy."""
     if not copy.is_complete:
         return _format_incomplete_status(copy)
+    if copy.read_error:
+        return _UNREADABLE_STATUS
     if copy.is_verified:
         return ("✓ verified, encrypted" if copy.encrypted else "✓ verified"), Role.GOOD
     manifest = copy.manifest if copy.matches_manifest else None

@@ -555,3 +555,19 @@ def test_backup_is_not_verified_after_its_failed_download_was_skipped(simulate, 
     monkeypatch.setattr(host_files, "download_from_host", fail)
     etcdtui.complete(plan, user.answers("bring", UserAnswer(UserChoice.SKIP, "no space", "bring")))
     assert [question.step for question in user.questions][:3] == ["take", "bring", "backup"]
+
+
+@pytest.mark.parametrize("directory", [".", "night 1"])
+def test_backup_outside_the_clusters_directory_is_fetched_and_never_pruned(start, tmp_path, directory):
+    cluster, etcdtui, take = start()
+    stamp = take("store")
+    (tmp_path / "nas" / directory).mkdir(exist_ok=True)
+    for file in list((tmp_path / "nas/prod").rglob(f"*{stamp}.*")):
+        file.rename(tmp_path / "nas" / directory / file.name)
+    etcdtui.monitor.refresh_backup_listings(30)
+    assert etcdtui.run(etcdtui.plan(FetchRequest(stamp))).ending is Ending.DONE
+    etcdtui.take_backup()
+    view, locations = etcdtui.monitor.refresh_backup_listings(30), etcdtui.monitor.backup_locations
+    stores = tuple(replace(store, rule=RetentionRule(count=1)) for store in locations.stores)
+    assert any(backup.stamp == stamp and "nas" in backup.location_labels for backup in view.known_backups)
+    assert not list_removable_backups(view, replace(locations, stores=stores), cluster.now)

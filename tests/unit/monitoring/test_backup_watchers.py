@@ -273,7 +273,7 @@ class FakeStore:
         self.sizes: dict[str, int] = {}
         self.unreadable: dict[str, EtcdTuiError] = {}
 
-    def list(self, under: str = "") -> Sequence[StoreObjectInfo]:
+    def list(self, under: str = "", **_: object) -> Sequence[StoreObjectInfo]:
         if self.error is not None:
             raise self.error
         ours = [name for name in self.objects if name.startswith(f"{under}/")]
@@ -400,13 +400,13 @@ class TestStoreBackups:
         poll_once(StoreWatcher("nexus", "prod", fail_to_open, state))
         assert "NEXUS is not set" in str(get_location_view(state, NEXUS).copies.problem)
 
-    def test_directory_store_lists_only_correctly_named_backups(self, tmp_path):
+    def test_directory_that_a_person_copied_is_listed_without_its_manifest(self, tmp_path):
         state = make_state()
         write_backup_files(tmp_path / "prod" / f"{STAMP}-m1")
         write_backup_files(tmp_path / "prod" / f"{STAMP}-m1 (copy)")
         poll_once(StoreWatcher("nexus", "prod", lambda: DirectoryStore("nexus", tmp_path), state))
-        (copy,) = list_copies(state, NEXUS)
-        assert copy.is_verified and copy.file_set.directory == f"prod/{STAMP}-m1"
+        has_manifest = {copy.file_set.directory: bool(copy.manifest) for copy in list_copies(state, NEXUS)}
+        assert has_manifest == {f"prod/{STAMP}-m1": True, f"prod/{STAMP}-m1 (copy)": False}
 
     def test_backup_is_listed_before_its_manifest_has_been_read(self, monkeypatch):
         monkeypatch.setattr("etcdtui.monitoring.watchers.backup_watchers.PUBLISH_INTERVAL", -1.0)
@@ -576,7 +576,7 @@ class TestClusterLocations:
 
     def test_slow_store_does_not_delay_refreshing_the_cluster_view(self, tmp_path):
         class SlowStore(FakeStore):
-            def list(self, under: str = "") -> Sequence[StoreObjectInfo]:
+            def list(self, under: str = "", **_: object) -> Sequence[StoreObjectInfo]:
                 if slow.is_set():
                     release.wait(HANG_SECONDS)
                 return []

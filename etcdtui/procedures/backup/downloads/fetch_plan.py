@@ -195,11 +195,11 @@ def _choose_copy(
             else Advice("Check the local copy:", format_cli_command("verify", backup.stamp)),
             code=Refusal.NO_BACKUP,
         )
-    # Damage that an earlier download found may have happened on the way.
+    # Damage that an earlier download found may have happened on the way, and an archived copy may be back.
     candidates = [
         copy
         for copy in copies
-        if (copy.is_packed or replace(copy, damage="").is_usable) and not copy.manifest_unread
+        if (copy.is_packed or replace(copy, damage="", read_error="").is_usable) and not copy.manifest_unread
     ]
     if not candidates:
         first = copies[0]
@@ -207,7 +207,7 @@ def _choose_copy(
             f"The copy of {backup.stamp} {first.location.phrase} cannot be relied on: "
             f"{_describe_copy_problem(first)}"
         )
-        if first.manifest_unread or first.manifest_error or first.read_error or first.file_set.writing:
+        if first.manifest_unread or first.manifest_error or first.file_set.writing:
             raise NotAllowed(message, "Use another location or another backup.", code=Refusal.BAD_BACKUP)
         raise DamagedBackup(decide_fetch(first).source, message)
     unavailable = find_unavailable_locations(view)
