@@ -107,8 +107,9 @@ class Interruptions:
             for run in self._journal.list_current_runs(self._cluster.name):
                 if not run.abandon_reason:
                     note_takeover(self._cluster, self._journal, run)
-        # Pruning leaves nothing half done, and the next one removes the rest.
-        runs = (run for run in self._journal.list_current_runs(self._cluster.name) if run.kind != "prune")
+        # These leave nothing half done, and are simply started again.
+        runs = self._journal.list_current_runs(self._cluster.name)
+        runs = [run for run in runs if run.kind not in ("prune", "prepare")]
         interrupted = [
             run
             for run in runs
