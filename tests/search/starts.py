@@ -624,6 +624,7 @@ STARTS = {
     "maintenance": Start(partial(_choose_member, MaintenanceRequest), 2),
     "rolling": Start(partial(_begin_patch_night, ""), 1, transports=("ssh",)),
     "rolling-command": Start(partial(_begin_patch_night, "reboot"), 1, transports=("ssh",)),
+    "rolling-drain": Start(partial(_begin_patch_night, "drain"), 0.5, transports=("ssh",)),
     "prepare": Start(partial(_begin_patch_night, None), 1, transports=("ssh",)),
     "leftovers": Start(_leave_old_data, 2),
     "csrs": Start(_expire_kubelet_certificates, 2),

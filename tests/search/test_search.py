@@ -25,7 +25,7 @@ VARIANT_STARTS = {
     *("replace-unreachable", "replace-metal-new", "replace-metal-spare", "replace-metal-dead-bmc"),
     *("replace-external", "replace-two", "replace-half-set", "replace-half-none", "replace-half-agent"),
     *("exchange-none", "exchange-agent", "exchange-metal-new", "restore-working", "restore-again"),
-    *("restore-survivor", "undo-quorum", "undo-outage"),
+    *("restore-survivor", "undo-quorum", "undo-outage", "rolling-drain"),
     *("enter-outage", "enter-lost", "enter-stale", "enter-moved", "enter-working"),
 }
 INTERRUPTED_EXCHANGES = {

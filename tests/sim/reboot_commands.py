@@ -12,6 +12,7 @@ BOOT_SECONDS = 90.0
 # By the command's text: the seconds until it exits, its exit code, and the seconds until the host goes down.
 COMMANDS = {
     "reboot": (2.0, 255, 4.0),
+    "drain": (200.0, 255, 204.0),
     "patch": (4000.0, 0, 4004.0),  # for longer than a reservation lasts
     "schedule": (1.0, 0, 300.0),
     "hang": (20000.0, 255, 4.0),
@@ -24,7 +25,7 @@ class RebootCommands:
     """``on_start`` gets the host. One that is in ``stays_off`` does not boot."""
 
     def __init__(self, cluster, on_start=lambda host: None):
-        self._cluster, self._on_start, self._by_output = cluster, on_start, {}
+        self._cluster, self._on_start, self.by_output = cluster, on_start, {}
         self.started, self.rebooted, self.stays_off = [], [], set()
         self.rebooted_by_command, self.pending = set(), set()  # the latter are about to be
         self.power_on = lambda host: host.power_on()
@@ -39,8 +40,10 @@ class RebootCommands:
         host = cluster.hosts[variables["ETCDTUI_NODE"]]
         assert variables["ETCDTUI_ADDRESS"] in (host.address, host.name)
         seconds, exit_code, down_after = COMMANDS[command]
-        state = SimpleNamespace(ends_at=cluster.now + seconds, exit_code=exit_code, is_stopped=False)
-        self._by_output[output] = state
+        state = SimpleNamespace(
+            host=host, ends_at=cluster.now + seconds, exit_code=exit_code, is_stopped=False
+        )
+        self.by_output[output] = state
         self.started.append(host.name)
         self._on_start(host)
 
@@ -54,7 +57,6 @@ class RebootCommands:
         if down_after is not None:
             self.pending.add(host.name)
             cluster.process.start_thread("command", reboot_later)
-        return state
 
     def reboot(self, host):
         """Return at once."""
@@ -70,16 +72,16 @@ class RebootCommands:
             self._cluster.process.start_thread("boot", boot)
 
     def is_running(self, output):
-        state = self._by_output.get(output)
+        state = self.by_output.get(output)
         return state is not None and not state.is_stopped and self._cluster.now < state.ends_at
 
 
 class _Command:
     def __init__(self, commands, output):
-        self._commands, self._output, self._state = commands, output, None
+        self._commands, self._output = commands, output
 
     def start(self, command, directory, variables):
-        self._state = self._commands.start(self._output, command, variables)
+        self._commands.start(self._output, command, variables)
 
     @property
     def is_running(self):
@@ -87,11 +89,17 @@ class _Command:
 
     @property
     def exit_code(self):
-        return self._state.exit_code if self._state and not self.is_running else None
+        state = self._commands.by_output.get(self._output)
+        return state.exit_code if state and not (self.is_running or state.is_stopped) else None
 
     def read_new_output(self):
         return ""
 
+    def remove_files(self):
+        self._commands.by_output.pop(self._output, None)
+
     def stop(self):
-        if self._state and self.is_running:
-            self._state.is_stopped = True
+        if self.is_running:
+            state = self._commands.by_output[self._output]
+            state.is_stopped = True
+            self._commands.pending.discard(state.host.name)

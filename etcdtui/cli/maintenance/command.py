@@ -27,9 +27,9 @@ def register(commands: Commands, shared: SharedOptions) -> None:
             "etcdtui maintenance --all --exec ./reboot-node.sh --yes",
         ),
         codes={
-            0: "the node can be taken down, or all nodes have rebooted",
+            0: "the node can be taken down, or the rest has succeeded",
             1: "it must stay up, --yes was not given, or --all skipped a step",
-            2: "--all or --release was refused or did not finish",
+            2: "--all, --await or --release was refused or did not finish",
             3: "its member is unknown",
         },
     )
@@ -39,6 +39,12 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         "--prepare",
         action="store_true",
         help="wait for other nodes, take a backup if needed, move leadership, and reserve the node",
+    )
+    action.add_argument(
+        "--await",
+        dest="awaits",
+        action="store_true",
+        help="wait until the prepared node has rebooted and is back",
     )
     action.add_argument("--release", action="store_true", help="give back the node's reservation")
     action.add_argument("--all", action="store_true", help="reboot all nodes in turn, the leader last")
@@ -76,8 +82,8 @@ def _check_options(options: argparse.Namespace) -> None:
             "To reboot the nodes by hand, press M in the dashboard. Otherwise, for example:", example
         )
         raise ConfigError("--all and --exec COMMAND need each other.", hint)
-    if options.wait is not None and not (options.all or options.prepare):
-        raise ConfigError("--wait needs --prepare or --all.", "Without them, the command only asks.")
+    if options.wait is not None and not (options.all or options.prepare or options.awaits):
+        raise ConfigError("--wait needs --prepare, --await or --all.", "Without them, the command only asks.")
     if options.all and options.wait == 0:
         raise ConfigError("No node can return within --wait 0.", "Leave it out to wait for 30 minutes.")
 
@@ -92,6 +98,6 @@ def _run_maintenance_command(options: argparse.Namespace) -> int:
         return runs.reboot_all_nodes(config, options)
     if options.prepare:
         return runs.prepare_node(config, options)
-    if options.release:
-        return runs.release_node(config, options)
+    if options.release or options.awaits:
+        return runs.end_turn(config, options)
     return question.check_maintenance(config, node=options.node, as_json=options.json)

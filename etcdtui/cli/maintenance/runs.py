@@ -1,4 +1,4 @@
-"""The forms of the maintenance command that change something."""
+"""The forms of the maintenance command that do more than ask."""
 
 from __future__ import annotations
 
@@ -66,19 +66,28 @@ def prepare_node(config: ClusterConfig, options: argparse.Namespace) -> int:
         return EXIT_PARTIAL if exit_code == EXIT_FAILED else EXIT_OK
 
 
-def release_node(config: ClusterConfig, options: argparse.Namespace) -> int:
-    from etcdtui.procedures.maintenance import reservations
+def end_turn(config: ClusterConfig, options: argparse.Namespace) -> int:
+    """Wait for the prepared node, or give its reservation back."""
+    from etcdtui.procedures.maintenance.await_return import await_return
+    from etcdtui.procedures.maintenance.reservations import release_node
 
     with open_cluster(config) as (cluster, _):
         print_cluster_name(cluster.view(), options.json)
         try:
             node = find_node(cluster.view(), options.node)
-            message = sanitize(reservations.release_node(cluster, node.name, may_be_foreign=options.yes), 500)
+            if options.awaits:
+                member = find_member(cluster.view(), options.node)
+                message = await_return(cluster, node, member.id, _get_wait_seconds(options))
+            else:
+                message = release_node(cluster, node.name, may_be_foreign=options.yes)
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), options.json)
             return EXIT_FAILED
         event = {"event": "finished", "procedure": "", "ending": "done", "sentence": message}
-        print(json.dumps({**event, **names_to_json(cluster.view())}) if options.json else message)
+        if options.json:
+            print(json.dumps({**event, **names_to_json(cluster.view())}))
+        else:
+            print_wrapped(sanitize(message, 2000))
         return EXIT_OK
 
 

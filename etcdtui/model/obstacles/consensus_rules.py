@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.diagnosis.slowness.next_leader import choose_next_leader
 from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind, format_as_clause
@@ -25,7 +26,7 @@ def require_agreed_leader(situation: Situation) -> Iterator[Obstacle]:
     elif situation.peers and leader.member.id == situation.node.member_id:
         successor = choose_next_leader(view, leader.member.id)
         key = view.hints.format_write_key(WriteKey.LEADERSHIP, view.read_only)
-        if not view.read_only:
+        if not view.read_only and all(host.access_method is AccessMethod.SSH for host in view.hosts):
             prepare = view.hints.format_cli_command("maintenance", situation.label, "--prepare", "--yes")
             key = view.hints.choose_wording(key, prepare)
         hint = cite_hint(f"Move leadership to {successor.member.label} first", key) if successor else ""

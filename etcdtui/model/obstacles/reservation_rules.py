@@ -40,11 +40,16 @@ def report_reservation(view: ClusterView, reservation: Reservation) -> Obstacle:
     return Obstacle(Refusal.NODE_RESERVED, reason, hint)
 
 
-def list_open_reservations(view: ClusterView) -> list[Reservation]:
-    """List the newest copy of each that has not expired, and whose node is not seen to have returned."""
+def list_reservations(view: ClusterView) -> list[Reservation]:
+    """List the newest copy of each that has not expired, the newest first."""
     copies = filter(None, (observe_reservation(view, host) for host in view.hosts))
     newest = {(copy.run, copy.node): copy for copy in sorted(copies, key=lambda copy: -copy.age)}
-    return [x for x in newest.values() if x.age < RESERVATION_SECONDS and not _has_returned(view, x)]
+    return sorted((x for x in newest.values() if x.age < RESERVATION_SECONDS), key=lambda x: x.age)
+
+
+def list_open_reservations(view: ClusterView) -> list[Reservation]:
+    """List those whose node is not seen to have returned."""
+    return [reservation for reservation in list_reservations(view) if not _has_returned(view, reservation)]
 
 
 def observe_reservation(view: ClusterView, host: HostView) -> Reservation | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
@@ -64,6 +65,12 @@ def check_member_recovered(view: ClusterView, member_id: int) -> CheckResult:
         return CheckResult(False, f"etcd on {name} is healthy. Waiting for {describe_unknown(unread)}.")
     unchecked_note = f" Not checked: {describe_unknown(unread)}." if unread else ""
     return CheckResult(True, f"{name} is {join_with_and(evidence)}.{unchecked_note}")
+
+
+def describe_member_problem(view: ClusterView, member_id: int) -> str:
+    """Return the member's diagnosis with its step, or "" if it has none."""
+    problem = assess_cluster(view).find_problem(member_id)
+    return Advice(f"{problem.summary}.", problem.step.instruction) if problem else ""
 
 
 def describe_other_unhealthy_members(view: ClusterView, member_id: int) -> str:

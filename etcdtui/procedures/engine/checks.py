@@ -16,6 +16,7 @@ from etcdtui.procedures.engine.invariant_watch import InvariantWatch
 from etcdtui.procedures.engine.part_usage import RecordingContext
 from etcdtui.procedures.engine.procedure import (
     OBSTACLES_FACT,
+    TASK_WITHDRAWN_FACT,
     ApiWrites,
     Check,
     ClusterAccess,
@@ -334,6 +335,8 @@ class _GoalWaiter:
         if new_obstacles and result is self._checker.invariants.refusal and not self._is_manual:
             self._state, self._choices = StepState.FAILED, build_choices(step, UserChoice.WAIT)
             session.show_prompt(step, self._state, result.reason, self._choices)
+            return
+        if result.facts.get(TASK_WITHDRAWN_FACT):
             return
         if self._is_manual:
             self._wait_started = self._session.runtime.monotonic()

@@ -387,6 +387,9 @@ class ManualTask:
     argv: tuple[str, ...] = ()
 
 
+TASK_WITHDRAWN_FACT = "task_withdrawn"
+"""The manual task must not be done for now, so the user is not reminded of it."""
+
 OBSTACLES_FACT = "obstacles"
 """The names of what keeps a goal from being reached by waiting. Each new one asks the user at once."""
 

@@ -12,6 +12,7 @@ from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.engine.procedure import ManualCommand
 from etcdtui.procedures.member.leadership import LeadershipTransfer
 
 DEFAULT_WAIT_SECONDS = 1800.0  # a server's firmware alone can take a quarter of an hour
@@ -29,6 +30,13 @@ class MaintenanceDecision:
     host_kubeconfig: str = ""  # set if the user has no login that works
     oc_host: str = ""  # where that kubeconfig is; empty for the node's own host
     reserves: bool = False  # the run keeps other nodes from getting a yes
+
+    def make_oc_command(self, arguments: str) -> ManualCommand:
+        if not self.host_kubeconfig:
+            return ManualCommand(f"oc {arguments}")
+        return ManualCommand(
+            f"sudo oc --kubeconfig={self.host_kubeconfig} {arguments}", self.oc_host or self.host
+        )
 
 
 def require_member(view: ClusterView, member_id: int) -> MemberHealth:

@@ -14,15 +14,20 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.api_server_rules import is_api_server_ready
-from etcdtui.model.obstacles.reservation_rules import observe_boot_id
+from etcdtui.model.obstacles.reservation_rules import (
+    list_open_reservations,
+    list_reservations,
+    observe_boot_id,
+)
 from etcdtui.model.planning.member_return import (
     check_member_recovered,
+    describe_member_problem,
     describe_other_unhealthy_members,
     find_down_member,
 )
 from etcdtui.model.planning.node_maintenance import MaintenanceVerdict, check_take_down
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
-from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Reporter, StepContext
+from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, TASK_WITHDRAWN_FACT, Reporter, StepContext
 from etcdtui.procedures.engine.session import Stopwatch
 from etcdtui.procedures.maintenance import reservations
 from etcdtui.procedures.maintenance.decision import MaintenanceDecision
@@ -101,8 +106,10 @@ class NodeTurn:
         result = self._judge(context, context.view(), {Refusal.NO_BACKUP})  # the backups are not listed yet
         if not result.allowed:
             return result
-        self.verdict = None
-        reserved = reservations.reserve_node(context, context.view(), self.run_id, self.decision.member)
+        self.verdict, view = None, context.view()
+        if any(other.run != self.run_id for other in list_reservations(view)):
+            view = observe_for_take_down(context)  # only a probe shows that its API server is back
+        reserved = reservations.reserve_node(context, view, self.run_id, self.decision.member)
         if not reserved.allowed:
             return replace(
                 reserved, reason=Advice(f"Do not take {self.decision.name} down:", reserved.reason)
@@ -121,7 +128,8 @@ class NodeTurn:
         self, context: StepContext, report: Reporter, seconds: float, excused: Collection[Refusal] = ()
     ) -> CheckResult:
         """Its result is no yes yet, because the backup or the move of leadership may be missing."""
-        reservations.release_own(context, self.run_id)  # that of the previous node, which is back
+        if any(x.run == self.run_id for x in list_open_reservations(context.refresh_view(REFRESH_TIMEOUT))):
+            reservations.release_own(context, self.run_id)  # the user has skipped the previous node
         result = self.wait_for_yes(context, report, seconds, excused)
         return replace(result, reason=f"{self.decision.name} is reserved.") if result.allowed else result
 
@@ -158,7 +166,7 @@ class NodeTurn:
         """Check that the node has rebooted, is down, or was down earlier in this run."""
         view, name = context.view(), self.decision.name
         is_down = self.note_outage(view)
-        if self._has_rebooted(context, view):
+        if self.has_rebooted(context, view):
             return CheckResult(True, f"{name} has rebooted.")
         if self.is_rolling:
             has_gone = is_down and not self.observe_boot_id(view)
@@ -178,12 +186,14 @@ class NodeTurn:
         view = context.view()
         verdict = check_take_down(view, self.decision.member)
         if not verdict.allowed:
-            return CheckResult(False, verdict.message)
+            return CheckResult(False, verdict.message, {TASK_WITHDRAWN_FACT: True})
         kept = self.keep_reservation(context, view)
         refusal = Advice(f"Do not take {self.decision.name} down:", kept.reason)
-        return CheckResult(False, message if kept.allowed else refusal)
+        return CheckResult(
+            False, message if kept.allowed else refusal, {TASK_WITHDRAWN_FACT: not kept.allowed}
+        )
 
-    def _has_rebooted(self, context: StepContext, view: ClusterView) -> bool:
+    def has_rebooted(self, context: StepContext, view: ClusterView) -> bool:
         before = context.get_fact(self.format_key("check"), BOOT_ID_FACT)
         return bool(before) and self.observe_boot_id(view) not in ("", before)
 
@@ -210,9 +220,13 @@ class NodeTurn:
         is_down = self.note_outage(view)
         if not recovered.allowed:
             self.healthy_since = None
-            state = Advice(self.describe_outage(view), self.diagnose(view)) if is_down else recovered.reason
+            state = (
+                Advice(self.describe_outage(view), describe_member_problem(view, self.decision.member))
+                if is_down
+                else recovered.reason
+            )
             return CheckResult(False, Advice(state, warning))
-        if self.is_rolling and not self._has_rebooted(context, view):
+        if self.is_rolling and not self.has_rebooted(context, view):
             return self._check_yes_still_holds(context, f"{name} is not seen to have rebooted.")
         if self.healthy_since is None:
             self.healthy_since = view.now
@@ -231,7 +245,8 @@ class NodeTurn:
         decision = self.decision
         node = context.view().platform.find_node(decision.node)
         if isinstance(node, NodeFacts) and node.cordoned and not node.update:
-            uncordon = ShellCommand(f"oc adm uncordon {decision.node}")
+            manual = decision.make_oc_command(f"adm uncordon {decision.node}")
+            uncordon = ShellCommand(manual.command, manual.host)
             message = Advice(f"{decision.name} is back, but it is still cordoned. Uncordon it:", uncordon)
             return CheckResult(False, message, {} if is_attended else {OBSTACLES_FACT: ["cordon"]})
         view = observe_for_take_down(context)
@@ -241,7 +256,3 @@ class NodeTurn:
         blockers = check_take_down(view, decision.member).blockers
         unsettled = [x.message for x in blockers if x.code in (Refusal.ROLLOUT_RUNNING, Refusal.NO_API)]
         return CheckResult(not unsettled, Advice(f"{decision.name} is back.", *unsettled[:1]))
-
-    def diagnose(self, view: ClusterView) -> str:
-        problem = assess_cluster(view).find_problem(self.decision.member)
-        return Advice(f"{problem.summary}.", problem.step.instruction) if problem else ""

@@ -23,6 +23,7 @@ from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.obstacles.reservation_rules import (
     list_open_reservations,
+    list_reservations,
     observe_boot_id,
     observe_reservation,
     report_reservation,
@@ -57,8 +58,8 @@ def require_reservable(view: ClusterView) -> None:
         )
 
 
-def has_reservation(view: ClusterView, run_id: str, max_age: float = RENEWAL_INTERVAL) -> bool:
-    return any(x.run == run_id and x.age <= max_age for x in list_open_reservations(view))
+def has_reservation(view: ClusterView, run_id: str) -> bool:
+    return any(x.run == run_id and x.age <= RENEWAL_INTERVAL for x in list_open_reservations(view))
 
 
 def reserve_node(cluster: ClusterAccess, view: ClusterView, run_id: str, member_id: int) -> CheckResult:
@@ -102,7 +103,7 @@ def release_node(cluster: ClusterAccess, node: str, *, may_be_foreign: bool) -> 
     if view.read_only:
         raise make_read_only_error(view.name)
     require_reservable(view)
-    owners = {x.owner for x in list_open_reservations(view) if x.node == node}
+    owners = {x.owner for x in list_reservations(view) if x.node == node}
     if not owners:
         return f"{node} is not reserved."
     if (others := owners - {str(get_current_process())}) and not may_be_foreign:

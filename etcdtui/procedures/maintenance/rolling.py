@@ -6,7 +6,7 @@ The user reboots each node, or else a command of theirs does.
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -18,6 +18,9 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.reservation_rules import list_reservations
+from etcdtui.model.planning.member_return import describe_member_problem
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
@@ -61,8 +64,10 @@ class RollingRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        _require_no_open_run(context.list_runs(), context.now)
+        runs = context.list_runs()
+        _require_no_open_run(runs, context.now)
         view = observe_for_take_down(context.cluster)
+        _require_no_foreign_run(view, {run.id for run in runs})
         # A node that is cordoned or keeps crashing is the only one that can go first.
         rows = sorted(
             assess_cluster(view).health.members,
@@ -103,6 +108,18 @@ def _require_no_open_run(runs: Sequence[RunRecord], now: float) -> None:
             choose_wording("Run :resume to go on with it, or to abandon it.", hint),
             code=Refusal.UNFINISHED_RUN,
         )
+
+
+def _require_no_foreign_run(view: ClusterView, own_ids: Collection[str]) -> None:
+    """Such a run keeps its last reservation until it makes the next, or ends."""
+    for other in list_reservations(view):
+        if other.run.startswith(f"{KIND}-") and other.run not in own_ids:
+            release = format_cli_command("maintenance", other.node, "--release", "--yes")
+            raise NotAllowed(
+                f"{other.owner} is rebooting the nodes in turn, and has got to {other.node}.",
+                Advice("If that run is over, release its node:", release),
+                code=Refusal.NODE_RESERVED,
+            )
 
 
 def build(procedure_id: str, cluster: str, decision: RollingDecision) -> Procedure:
@@ -181,7 +198,13 @@ def _has_gone_down(turn: NodeTurn, context: StepContext) -> bool:
 
 
 def _report_reboots(turns: Sequence[NodeTurn], context: StepContext) -> CheckResult:
-    names = [turn.decision.name for turn in turns if _has_gone_down(turn, context)]
+    """The user may have skipped the wait for a node."""
+    names = [
+        turn.decision.name
+        for turn in turns
+        if context.get_step_history(turn.format_key("back")).succeeded
+        or turn.has_rebooted(context, context.view())
+    ]
     return CheckResult(True, f"Rebooted: {join_with_and(names) or 'no node'}.")
 
 
@@ -206,7 +229,9 @@ def _conclude(
     if not begun:
         return replace(finished, ending=Ending.CANCELLED) if finished.ending is Ending.STOPPED else finished
     is_back = context.get_step_history(begun[-1].format_key("back")).is_settled
-    diagnosis = "" if is_back else begun[-1].diagnose(diagnose_members(context))
+    diagnosis = (
+        "" if is_back else describe_member_problem(diagnose_members(context), begun[-1].decision.member)
+    )
     untouched = [turn.decision.name for turn in turns if turn not in begun]
     remaining = f"Not rebooted: {join_with_and(untouched)}." if untouched else ""
     message = Advice(finished.message, "" if diagnosis in finished.message else diagnosis, remaining)

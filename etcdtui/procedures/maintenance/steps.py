@@ -58,7 +58,7 @@ def make_leadership_conditions(turn: NodeTurn) -> tuple[Condition, ...]:
 
 def make_manual_reboot_steps(turn: NodeTurn) -> tuple[Step, ...]:
     decision = turn.decision
-    uncordon = (_make_oc_command(decision, f"adm uncordon {decision.node}"),) if decision.node else ()
+    uncordon = (decision.make_oc_command(f"adm uncordon {decision.node}"),) if decision.node else ()
 
     def check_reboot_skipped(context: StepContext) -> CheckResult:
         is_skipped = context.get_fact(turn.format_key("down"), "skipped") is True
@@ -106,15 +106,7 @@ def _list_reboot_commands(decision: MaintenanceDecision) -> tuple[ManualCommand,
     if not node:  # without an API, there is no node to drain
         return (reboot,)
     return (
-        _make_oc_command(decision, f"adm cordon {node}"),
-        _make_oc_command(decision, f"adm drain {node} --ignore-daemonsets --delete-emptydir-data"),
+        decision.make_oc_command(f"adm cordon {node}"),
+        decision.make_oc_command(f"adm drain {node} --ignore-daemonsets --delete-emptydir-data"),
         reboot,
-    )
-
-
-def _make_oc_command(decision: MaintenanceDecision, arguments: str) -> ManualCommand:
-    if not decision.host_kubeconfig:
-        return ManualCommand(f"oc {arguments}")
-    return ManualCommand(
-        f"sudo oc --kubeconfig={decision.host_kubeconfig} {arguments}", decision.oc_host or decision.host
     )

@@ -10,6 +10,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.reservation_rules import list_open_reservations, report_reservation
 from etcdtui.model.planning.node_maintenance import MaintenanceVerdict, TakeDownRefused, check_take_down
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -31,6 +32,9 @@ def require_take_down(view: ClusterView, row: MemberHealth) -> MaintenanceVerdic
     verdict = judge_without_backup(view, row)
     if not verdict.allowed:
         raise TakeDownRefused(verdict)
+    if own := list_open_reservations(view):  # the question allows the node itself to go down
+        obstacle = report_reservation(view, own[0])
+        raise TakeDownRefused(MaintenanceVerdict(False, obstacle.message, (obstacle,)))
     reservations.require_reservable(view)
     return verdict
 

@@ -22,6 +22,8 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import translate_os_errors, write_file_atomically
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.planning.member_return import find_down_member
+from etcdtui.model.planning.node_maintenance import check_take_down
 from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
 from etcdtui.procedures.engine.session import Stopwatch
 from etcdtui.procedures.maintenance.node_turn import NodeTurn, choose_pause
@@ -30,6 +32,7 @@ from etcdtui.text import format_duration, sanitize
 
 # After a failed command, a host that keeps answering for this long is not shutting down.
 SHUTDOWN_START_SECONDS = 60.0
+MAX_PAUSE_SECONDS = 5.0
 _SSH_DISCONNECTED = 255
 
 
@@ -49,12 +52,8 @@ class _Attempt:
 
 class UserCommand:
     def __init__(self, turn: NodeTurn, command: str, directory: str, wait_seconds: float) -> None:
-        self._turn, self._command, self._directory, self._wait_seconds = (
-            turn,
-            command,
-            directory,
-            wait_seconds,
-        )
+        self._turn, self._wait_seconds = turn, wait_seconds
+        self._command, self._directory = command, directory
         self._name = turn.decision.name
         self._last_line = ""
         self._is_started = True  # by an earlier attempt, as the last check has found
@@ -73,8 +72,8 @@ class UserCommand:
         write_file_atomically(self._get_path(".json"), msgspec.json.encode(attempt))
 
     def remove_files(self) -> None:
-        for suffix in (".json", ".log"):
-            self._get_path(suffix).unlink(missing_ok=True)
+        self._get_path(".json").unlink(missing_ok=True)
+        DetachedCommand(self._get_path(".log")).remove_files()
 
     def may_have_acted(self, view: ClusterView) -> bool:
         """Return whether the node has rebooted, or may be about to, so that the command must not start."""
@@ -127,9 +126,9 @@ class UserCommand:
                 return self._report_reboot(process, attempt)
             row = assess_cluster(view).health.find_member(turn.decision.member)
             is_up = boot_id == attempt.boot_id and row is not None and row.is_running
-            if is_up and (kept := turn.keep_reservation(context, view)).code is Refusal.NODE_RESERVED:
+            if is_up and (refusal := self._find_danger(context, view, is_running)):
                 process.stop()
-                return kept
+                return refusal
             turn.note_outage(view)
             new_state = _State.DOWN if not is_up else _State.COMMAND if is_running else _State.STILL_UP
             if new_state is not state:
@@ -145,9 +144,22 @@ class UserCommand:
                 self._write_attempt(replace(attempt, has_failed=not has_succeeded))
                 message = Advice(f"{self._name} has not rebooted.", self._describe_exit(process))
                 return CheckResult(False, message, code=Refusal.NOT_REBOOTED)
-            if report.cancelled.wait(choose_pause(since)):
+            # The reboot can come at any moment of the command, so a danger must be seen early.
+            if report.cancelled.wait(min(choose_pause(since), MAX_PAUSE_SECONDS)):
                 process.stop()
                 raise Cancelled("Stopped.")
+
+    def _find_danger(self, context: StepContext, view: ClusterView, is_running: bool) -> CheckResult | None:
+        """A drain can take long, and the command does not check again before its reboot."""
+        member_id = self._turn.decision.member
+        verdict = check_take_down(view, member_id)
+        others = (row.member.id for row in assess_cluster(view).health.members if row.member.id != member_id)
+        is_needed = verdict.remaining_quorum is not None and not verdict.remaining_quorum.has_majority
+        if is_running and is_needed and any(find_down_member(view, other) for other in others):
+            message = Advice("The command was stopped.", verdict.message)
+            return CheckResult(False, message, code=Refusal.QUORUM_AT_RISK)
+        kept = self._turn.keep_reservation(context, view)
+        return kept if kept.code is Refusal.NODE_RESERVED else None
 
     def _show_output(self, report: Reporter, process: DetachedCommand) -> None:
         for line in filter(str.strip, process.read_new_output().splitlines()):

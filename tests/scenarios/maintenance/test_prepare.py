@@ -162,6 +162,22 @@ def test_command_waits_for_the_previous_node_and_every_reason_has_a_code(simulat
     assert cluster.hosts[NODE_2].last_boot
 
 
+def test_await_ends_with_the_reboot_and_says_why_a_node_is_not_back(simulate):
+    cluster, etcdtui = simulate(reserve_second_node)
+
+    def wait_for(name, seconds):
+        output = run_command(
+            cluster, etcdtui.directory, f"maintenance {name} --await --wait {seconds} --json"
+        )
+        return output.exit_code, output.json.get("code")
+
+    assert (wait_for(NODE_3, 10), wait_for(NODE_2, 10)) == ((2, "bad-request"), (2, "not-rebooted"))
+    cluster.hosts[NODE_2].power_off()
+    assert wait_for(NODE_2, 30) == (2, "member-unhealthy")
+    cluster.hosts[NODE_2].power_on()
+    assert (wait_for(NODE_2, 300), len(cluster.voting_hosts)) == ((0, None), 3)
+
+
 def reboot_later(cluster):
     cluster.hosts[NODE_2].power_off()
     cluster.scheduler.wait(60)

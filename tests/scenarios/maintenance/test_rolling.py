@@ -54,7 +54,7 @@ def test_run_that_is_killed_at_every_step_reboots_each_node_once(night, absence)
     assert commands.started == commands.rebooted == ORDER
 
 
-@parametrize_by_tier(("command", "seconds"), [("reboot", 1), ("reboot", 30), ("patch", 100)], quick=[0])
+@parametrize_by_tier(("command", "seconds"), [("reboot", 1), ("reboot", 30), ("drain", 100)], quick=[0])
 def test_run_that_is_killed_during_the_second_command_does_not_repeat_it(night, command, seconds):
     cluster, etcdtui, commands = night
     plan = etcdtui.plan(RollingRequest(command))
@@ -115,6 +115,48 @@ def test_command_that_succeeds_without_a_reboot_keeps_its_node_reserved(night):
     with pytest.raises(NotAllowed) as refusal:
         etcdtui.plan(PrepareRequest(0xA3))
     assert refusal.value.code is Refusal.NODE_RESERVED
+
+
+def test_resume_does_not_repeat_a_command_that_has_succeeded(night):
+    _, etcdtui, commands = night
+    plan, _ = run_unattended(etcdtui, "nothing", wait_seconds=100)
+    assert (etcdtui.resume(plan).code, commands.started) == (Refusal.NOT_REBOOTED, [NODE_2])
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_command_is_stopped_if_a_member_fails_that_quorum_needs(night, is_resumed):
+    cluster, etcdtui, commands = night
+    plan = etcdtui.plan(RollingRequest("drain"))
+
+    def fail_later():
+        cluster.scheduler.wait(30)
+        cluster.hosts[NODE_3].power_off()
+        if is_resumed:
+            etcdtui.kill()
+
+    user = User().at(
+        f"down {NODE_2}", StepState.RUNNING, lambda: cluster.process.start_thread("", fail_later)
+    )
+    finished = etcdtui.run(plan, user) or etcdtui.resume(plan)
+    cluster.advance(300)
+    assert (finished.ending, finished.code, commands.rebooted) == (Ending.STOPPED, Refusal.QUORUM_AT_RISK, [])
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(("command", "step", "seconds"), [("patch", "down", 3900), ("reboot", "back", 0)])
+def test_colleague_cannot_start_a_second_rolling_run(night, simulate, command, step, seconds):
+    cluster, etcdtui, _ = night
+    _, colleague = simulate.start_on(cluster)
+    state = StepState.RUNNING if seconds else StepState.DONE
+
+    def kill_later():
+        cluster.scheduler.wait(seconds)
+        etcdtui.kill()
+
+    user = User().at(f"{step} {NODE_2}", state, lambda: cluster.process.start_thread("", kill_later))
+    assert etcdtui.run(etcdtui.plan(RollingRequest(command)), user) is None
+    with pytest.raises(NotAllowed, match="is rebooting the nodes in turn"):
+        colleague.plan(RollingRequest("reboot"))
 
 
 def test_next_node_waits_until_the_command_has_ended(night):
