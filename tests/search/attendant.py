@@ -15,6 +15,7 @@ from tests.search.events import EVENTS, apply_event
 from tests.search.leftovers import check_leftovers
 from tests.search.properties import Property, Violation
 from tests.search.reboots import RebootingUser
+from tests.search.rules import ROUTINE_KINDS
 from tests.sim.naming import list_node_names
 
 THINKING_SECONDS, PAUSE_SECONDS = 5.0, 150.0
@@ -111,7 +112,9 @@ class Attendant:
             handle.wait(60)
             if by_hand.bind_address_claims(world):
                 self._progress_at = cluster.now
-            if cluster.now - max(self._progress_at, world.referee.quorum_changed_at) > PATIENCE_SECONDS:
+            # A member that comes and goes brings no reboot any nearer.
+            changed_at = 0.0 if procedure.kind in ROUTINE_KINDS else world.referee.quorum_changed_at
+            if cluster.now - max(self._progress_at, changed_at) > PATIENCE_SECONDS:
                 handle.leave()
             if cluster.now - started_at > 4 * 3600:
                 raise Violation(Property.RECOVERY, f"{self._run.request.kind} never ends")

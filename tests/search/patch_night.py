@@ -10,8 +10,9 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.reservation import RESERVATION_SECONDS
 from etcdtui.procedures.maintenance.prepare import PrepareRequest, plan_when_possible
 from etcdtui.procedures.states import Ending
-from tests.search import by_hand
+from tests.search import by_hand, truth
 from tests.search.properties import Property, Violation
+from tests.search.referee import WINDOW_SECONDS
 from tests.search.runs import Run
 from tests.sim.console import YesFlag
 from tests.sim.program import Etcdtui
@@ -34,6 +35,9 @@ class PatchNight:
         """Judge the yes of --prepare, and reboot the node after a while."""
         host = self._cluster.hosts[name]
         self._require_only_yes(host)
+        world = self._world
+        if truth.is_restart_ahead(self._cluster) and world.surprised_at < self._cluster.now - WINDOW_SECONDS:
+            world.fail(Violation(Property.ACCEPTED_COST, "gave a yes although a restart was ahead"))
         self._yeses[host] = self._cluster.now, host.booted_at
         self._world.call_later(self._world.random.choice(_PATCH_SECONDS), partial(self._reboot, host))
 
@@ -59,10 +63,18 @@ class PatchNight:
 
     def _reboot(self, host):
         """A yes ends with any reboot, also with one that a fault has caused."""
-        if host in self._yeses and self._yeses[host][1] == host.booted_at:
-            self._world.log(f"reboot of {host.name}")
+        world, (given_at, booted_at) = self._world, self._yeses[host]
+        if booted_at != host.booted_at:
+            return
+        world.log(f"reboot of {host.name}")
+        had_quorum = self._cluster.state is not None
+        # etcdtui has exited, so as after a backup's yes, it does not answer for what happens from then on.
+        with world.referee.outages.watch_injection((host,)):
             self.commands.reboot(host)
-            self._world.referee.observe()
+        is_surprised = world.surprised_at >= given_at - WINDOW_SECONDS
+        if had_quorum and self._cluster.state is None and not is_surprised:
+            world.fail(Violation(Property.ACCEPTED_COST, "gave a yes whose reboot lost quorum"))
+        world.referee.observe()
 
     def start_colleagues(self):
         world = self._world

@@ -224,6 +224,12 @@ def require_dependable_peers(situation: Situation) -> Iterator[Obstacle]:
     return _report_doubtful_votes(situation, situation.peers)
 
 
+def require_undoubted_target(situation: Situation) -> Iterator[Obstacle]:
+    """A reboot can erase the signs of its crashes, and a colleague's next yes would count on its vote."""
+    obstacles = _report_doubtful_votes(situation, [situation.target] if situation.target else [])
+    return (obstacle for obstacle in obstacles if obstacle.is_blocking)
+
+
 def require_dependable_target(situation: Situation) -> Iterator[Obstacle]:
     return _report_imminent_failures(situation, [situation.target] if situation.target else [])
 

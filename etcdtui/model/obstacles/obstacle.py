@@ -21,6 +21,7 @@ DISK_RESERVE_BYTES = 64 << 20  # must stay free in addition to a new database fi
 
 class Action(Enum):
     TAKE_DOWN = auto()  # for a reboot
+    PATCH = auto()  # a reboot that is followed by that of the next node
     DEFRAGMENT = auto()
     START_DEFRAGMENTATION = auto()  # in addition, when it is planned
     LEAD = auto()

@@ -75,7 +75,12 @@ class TakeDownRefused(NotAllowed):
 
 
 def check_take_down(
-    view: ClusterView, member_id: int, *, leadership_moves: bool = False, excused: Collection[Refusal] = ()
+    view: ClusterView,
+    member_id: int,
+    *,
+    leadership_moves: bool = False,
+    excused: Collection[Refusal] = (),
+    action: Action = Action.TAKE_DOWN,
 ) -> MaintenanceVerdict:
     """Check whether this member can be down for a while now, for example for a reboot or a repair.
 
@@ -90,11 +95,12 @@ def check_take_down(
     name = node.row.member.label
     obstacles = [
         _add_advice(view, obstacle)
-        for obstacle in list_obstacles(view, Action.TAKE_DOWN, node)
+        for obstacle in list_obstacles(view, action, node)
         if obstacle.code not in excused and not (leadership_moves and obstacle.code is Refusal.MEMBER_LEADS)
     ]
     # Each of these two makes all other reasons beside the point.
-    if outage := next((o for o in obstacles if o.is_blocking and member_id in o.member_ids), None):
+    own_faults = (o for o in obstacles if o.is_blocking and member_id in o.member_ids)
+    if outage := next(own_faults, None):
         message = f"{outage.sentence} Take no other node down until it is healthy."
         return MaintenanceVerdict(False, message, (outage,), label=name)
     if external := [obstacle for obstacle in obstacles if obstacle.code is Refusal.MANAGED_ELSEWHERE]:

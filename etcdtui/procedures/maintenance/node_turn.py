@@ -14,6 +14,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.api_server_rules import is_api_server_ready
+from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.obstacles.reservation_rules import (
     list_open_reservations,
     list_reservations,
@@ -69,6 +70,7 @@ class NodeTurn:
     # In a rolling run only a new boot ID counts. Otherwise, a member that merely restarts would let the next
     # node go down beside a reboot that is still to come.
     is_rolling: bool = False
+    action: Action = Action.PATCH
     verdict: MaintenanceVerdict | None = field(default=None, init=False)  # of the last check
     refusal: Refusal | None = field(default=None, init=False)  # why its last work failed
     down_since: float | None = field(default=None, init=False)
@@ -88,7 +90,7 @@ class NodeTurn:
         decision = self.decision
         moves = decision.move is not None and not context.get_step_history(self.format_key("move")).is_settled
         verdict = self.verdict = check_take_down(
-            view, decision.member, leadership_moves=moves, excused=excused
+            view, decision.member, leadership_moves=moves, excused=excused, action=self.action
         )
         # The plan has a row for each check, so this names only what speaks against it.
         further = (verdict.blockers or verdict.warnings)[1:]

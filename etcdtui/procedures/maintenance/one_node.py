@@ -16,6 +16,8 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.obstacle import Action
+from etcdtui.model.obstacles.reservation_rules import observe_boot_id
 from etcdtui.model.planning.member_return import check_member_recovered
 from etcdtui.model.planning.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
 from etcdtui.model.planning.outage import Outage
@@ -69,7 +71,8 @@ def plan_maintenance(
     row = require_member(view, member_id)
     move, transfer_obstacles = _prepare_leadership_transfer(view, row, etcdctl)
     verdict = check_take_down(view, member_id, leadership_moves=move is not None)
-    decision = decide_reboot(view, row, move, layout_of, reserves=reservations.can_reserve(view))
+    reserves = reservations.can_reserve(view) and bool(observe_boot_id(view, row.host))
+    decision = decide_reboot(view, row, move, layout_of, reserves=reserves)
     procedure = build(procedure_id, view.name, decision, (*_list_reasons(verdict), *transfer_obstacles))
     warning = "" if verdict.allowed else verdict.message
     summary = _build_summary(verdict, move, transfer_obstacles)
@@ -132,7 +135,7 @@ def _build_summary(
 def build(
     procedure_id: str, cluster: str, decision: MaintenanceDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    turn = NodeTurn(procedure_id, decision)
+    turn = NodeTurn(procedure_id, decision, action=Action.TAKE_DOWN)
     first_step = Step(
         key="check",
         title=f"Check if {decision.name} can go down",

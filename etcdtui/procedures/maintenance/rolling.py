@@ -68,7 +68,7 @@ class RollingRequest:
         _require_no_open_run(runs, context.now)
         view = observe_for_take_down(context.cluster)
         _require_no_foreign_run(view, {run.id for run in runs})
-        # A node that is cordoned or keeps crashing is the only one that can go first.
+        # A node that is cordoned is the only one that can go first.
         rows = sorted(
             assess_cluster(view).health.members,
             key=lambda row: (row.role == "leader", not unattended.judge_without_backup(view, row).allowed),
@@ -97,12 +97,13 @@ def _require_no_open_run(runs: Sequence[RunRecord], now: float) -> None:
     """Starting over would reboot its nodes again."""
     require_no_other_run(runs, KIND, now)
     if run := next((run for run in runs if run.kind == KIND and run.is_resumable), None):
-        hint = Advice(
-            "To start over instead, close it first:",
-            format_cli_command("resume", run.id, "--close"),
-            "To go on with the remaining nodes:",
-            format_cli_command("resume", run.id, "--yes"),
+        resume = (
+            format_cli_command("resume", run.id, "--yes")
+            if run.parameters.get("command")
+            else format_cli_command()
         )
+        close = format_cli_command("resume", run.id, "--close")
+        hint = Advice("To go on with it:", resume, "To start over instead, close it first:", close)
         raise NotAllowed(
             f"“{sanitize(run.title)}” is unfinished, and a new run would reboot its nodes again.",
             choose_wording("Run :resume to go on with it, or to abandon it.", hint),

@@ -10,6 +10,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.obstacles.reservation_rules import list_open_reservations, report_reservation
 from etcdtui.model.planning.node_maintenance import MaintenanceVerdict, TakeDownRefused, check_take_down
 from etcdtui.procedures.backup import backup_plan
@@ -25,7 +26,9 @@ _OMITTED_BACKUP_STEPS = ("check", "verdict")  # the run has its own
 
 
 def judge_without_backup(view: ClusterView, row: MemberHealth) -> MaintenanceVerdict:
-    return check_take_down(view, row.member.id, leadership_moves=True, excused={Refusal.NO_BACKUP})
+    return check_take_down(
+        view, row.member.id, leadership_moves=True, excused={Refusal.NO_BACKUP}, action=Action.PATCH
+    )
 
 
 def require_take_down(view: ClusterView, row: MemberHealth) -> MaintenanceVerdict:

@@ -21,6 +21,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import translate_os_errors, write_file_atomically
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.planning.member_return import find_down_member
 from etcdtui.model.planning.node_maintenance import check_take_down
@@ -155,7 +156,8 @@ class UserCommand:
         verdict = check_take_down(view, member_id)
         others = (row.member.id for row in assess_cluster(view).health.members if row.member.id != member_id)
         is_needed = verdict.remaining_quorum is not None and not verdict.remaining_quorum.has_majority
-        if is_running and is_needed and any(find_down_member(view, other) for other in others):
+        has_lost_spare = is_needed and any(find_down_member(view, other) for other in others)
+        if is_running and (has_lost_spare or is_rollout_due(view) is True):
             message = Advice("The command was stopped.", verdict.message)
             return CheckResult(False, message, code=Refusal.QUORUM_AT_RISK)
         kept = self._turn.keep_reservation(context, view)

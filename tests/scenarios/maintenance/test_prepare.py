@@ -17,7 +17,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.search.agreement.cold_start import run_command
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.console import YesFlag
-from tests.sim.faults import inject
+from tests.sim.faults import inject, keep_restarting
 from tests.sim.user import User
 
 
@@ -106,6 +106,17 @@ def test_two_users_who_each_miss_another_host_still_exclude_each_other(simulate)
     cluster.hosts[NODE_2].ssh_fault = "refused"
     colleague.wait(60)
     assert prepare(colleague, 0xA3) is not None
+
+
+def test_member_that_keeps_being_restarted_is_left_to_the_key(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    keep_restarting(cluster, NODE_2, 137, 300)
+    while not (cluster.hosts[NODE_2].etcd.attempt > 3 and len(cluster.voting_hosts) == 3):
+        cluster.advance(60)
+    etcdtui.wait(20)
+    assert prepare(etcdtui, 0xA2) is Refusal.MEMBER_UNHEALTHY
+    assert not etcdtui.plan(MaintenanceRequest(0xA2)).warning
 
 
 def test_preparation_that_fails_gives_its_reservation_back(simulate):

@@ -10,7 +10,7 @@ from etcdtui.procedures.maintenance.rolling import RollingRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.console import YesFlag
-from tests.sim.faults import inject
+from tests.sim.faults import inject, start_rollout
 from tests.sim.reboot_commands import RebootCommands
 from tests.sim.sweeps import complete_with_kills
 from tests.sim.user import User
@@ -123,14 +123,14 @@ def test_resume_does_not_repeat_a_command_that_has_succeeded(night):
     assert (etcdtui.resume(plan).code, commands.started) == (Refusal.NOT_REBOOTED, [NODE_2])
 
 
-@pytest.mark.parametrize("is_resumed", [False, True])
-def test_command_is_stopped_if_a_member_fails_that_quorum_needs(night, is_resumed):
+@pytest.mark.parametrize(("is_rollout", "is_resumed"), [(False, False), (False, True), (True, False)])
+def test_command_is_stopped_if_another_member_goes_down(night, is_rollout, is_resumed):
     cluster, etcdtui, commands = night
     plan = etcdtui.plan(RollingRequest("drain"))
 
     def fail_later():
         cluster.scheduler.wait(30)
-        cluster.hosts[NODE_3].power_off()
+        start_rollout(cluster) if is_rollout else cluster.hosts[NODE_3].power_off()
         if is_resumed:
             etcdtui.kill()
 

@@ -25,6 +25,7 @@ from tests.support.source_calls import PACKAGE
 
 PLANNERS = (
     "procedures/member/**/*.py",
+    "procedures/maintenance/one_node.py",
     "procedures/repair/**/*.py",
     "procedures/replace/**/*.py",
     "procedures/*_checks.py",
