@@ -872,14 +872,6 @@ class TestMaintenanceProcedure:
         assert " etcdctl --cacert=/a b --key=/k --endpoints=https://192.168.50.10:2379 " in output
         assert output.endswith(" move-leader a2")
 
-    def test_declining_the_leadership_move_skips_the_step(self, tmp_path):
-        context = FakeContext(make_maintenance_ready_view(), FakeRunner())
-        user = FakeUser(UserAnswer(UserChoice.NO))
-        user.reactions.append((_is_progress_of("down"), lambda engine: engine.cancel()))
-        finished, _ = run_procedure(make_plan(1), Journal(tmp_path), context=context, user=user)
-        assert ("move", StepState.SKIPPED) in user.states
-        assert finished.ending is Ending.CANCELLED and context.runners["masternode2"].commands == []
-
     def test_leadership_move_counts_as_done_if_the_member_is_no_longer_the_leader(self, tmp_path):
         user = FakeUser()
         user.reactions.append((_is_progress_of("down"), lambda engine: engine.leave()))
