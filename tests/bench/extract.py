@@ -8,7 +8,7 @@ from __future__ import annotations
 import statistics
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,7 +19,7 @@ SNAPSHOT_BYTES = 1 << 30
 # A process inherits the peak memory of its parent, so a small one starts the program.
 _LAUNCHER = """
 import resource, subprocess, sys
-subprocess.run(sys.argv[1:], stdout=subprocess.DEVNULL, check=True)
+assert subprocess.call(sys.argv[1:], stdout=subprocess.DEVNULL) in (0, 1)  # 1 reports a warning
 usage = resource.getrusage(resource.RUSAGE_CHILDREN)
 print(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
 """
@@ -30,10 +30,10 @@ class Usage(NamedTuple):
     megabytes: float
 
 
-def measure_command(*args: str, rounds: int = 1) -> Usage:
+def measure_command(*args: str, rounds: int = 1, env: Mapping[str, str] | None = None) -> Usage:
     """Return the median processor time and the highest peak memory of an etcdtui command."""
     command = [sys.executable, "-S", "-c", _LAUNCHER, sys.executable, "-m", "etcdtui", *args]
-    outputs = [subprocess.run(command, capture_output=True, check=True).stdout for _ in range(rounds)]
+    outputs = [subprocess.check_output(command, env=env) for _ in range(rounds)]
     seconds, megabytes = zip(*(map(float, output.split()) for output in outputs), strict=True)
     return Usage(statistics.median(seconds), max(megabytes))
 

@@ -3,7 +3,8 @@
 Both log in to the same OpenSSH server on the loopback with its default settings and their own choice
 of cipher, and write to the same directory. Every time includes connecting. The product hashes the data,
 compares the digest in the snapshot, checks the length and syncs; scp does none of that. The host's
-part of the work uses the same cores.
+part of the work uses the same cores. The first figure is from a whole backup in a lab, and the others are
+from a process that only downloads.
 """
 
 from __future__ import annotations
@@ -22,10 +23,11 @@ from time import perf_counter
 
 from tests.bench.delay_proxy import run_delay_proxy
 from tests.bench.report import Result, describe_load
+from tests.bench.vpn.transfers import measure_fast_link
 from tests.live.ssh_servers import SSHD, Sshd, get_user_name, stop_on_exit
 
 SNAPSHOT_BYTES = (1 << 30) + (5 << 20)  # bytes before the digest; paramiko would renew its keys twice
-MIN_SCP_RATIO = 0.9
+MIN_SCP_RATIO = 1.0
 MIN_HASHED_RATIO, MIN_DISTANT_RATIO = 0.8, 2.0  # of scp: if the host must hash too, and over a network
 ROUND_TRIP_SECONDS = 0.02
 SCRIPT_TIMEOUT = 90.0  # seconds
@@ -88,6 +90,7 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     if not SSHD or not shutil.which("scp"):
         yield Result.from_figure("download of a backup", "not measured: no sshd or no scp here")
         return
+    yield measure_fast_link(directory, quick)
     memory = Path("/dev/shm")
     parent = memory if memory.is_dir() and shutil.disk_usage(memory).free > 3 * SNAPSHOT_BYTES else directory
     with (

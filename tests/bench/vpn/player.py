@@ -13,15 +13,16 @@ from etcdtui.config.clusters import load_config
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.backup.transfer_times import add_transfer_times
 from etcdtui.procedures.engine.events import Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import UserChoice
+from etcdtui.procedures.states import StepState, UserChoice
 
 START_TIMEOUT, READING_SECONDS = 60.0, 10.0
 REQUEST_BY_JOB = {
     "backup": lambda _: BackupRequest(),
-    "backup-once": lambda _: BackupRequest(second_node=False),
+    "answer": lambda _: BackupRequest(),  # which is stopped once a node may reboot
     "restore": lambda operations: RestoreRequest(operations.survey_for_restore()),
 }
 
@@ -30,24 +31,34 @@ def emit(step, state, **values):
     print(json.dumps({"step": step, "state": state, **values}), flush=True)
 
 
-def run_job(operations, job):
+def run_job(cluster, operations, job):
     emit("job", "running")
     plan, events = operations.plan(REQUEST_BY_JOB[job](operations)), SimpleQueue()
-    emit("plan", "done", estimates={step.key: step.estimate for step in plan.steps}, summary=plan.summary)
+    emit("plan", "done", summary=plan.summary)
     handle = operations.run(plan, events.put)
     # The backup after a restore is another job.
-    choices = (UserChoice.NO, UserChoice.PROCEED, UserChoice.WAIT)[job.startswith("backup") :]
+    choices = (UserChoice.NO, UserChoice.PROCEED, UserChoice.WAIT)[job != "restore" :]
     while not isinstance(event := events.get(), Finished):
         if isinstance(event, Progress) and event.total and 2 * (event.measured_bytes or 0) > event.total:
             emit(event.step, "halfway")
         elif isinstance(event, StepChanged):
             emit(event.step, event.state.value, message=event.message)
+            if job == event.step == "answer" and event.state is StepState.DONE:
+                handle.cancel()
             if event.choices:
                 choice = next((choice for choice in choices if choice in event.choices), UserChoice.STOP)
                 phrase = (event.gate or plan.get_step(event.step).gate).phrase
                 handle.answer(UserAnswer(choice, phrase, event.step))
     peak_kib = int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0])
-    emit("job", event.ending.value, message=event.message, memory=1024 * peak_kib)
+    emit(
+        "job",
+        "done" if job == "answer" else event.ending.value,
+        message=event.message,
+        memory=1024 * peak_kib,
+    )
+    if job == "backup":  # the plan itself has estimates only for a larger database
+        decision = add_transfer_times(plan.decision, cluster)
+        emit("estimate", "done", download=decision.download_seconds, upload=decision.second_node_seconds)
 
 
 if __name__ == "__main__":
@@ -58,6 +69,6 @@ if __name__ == "__main__":
     try:
         cluster.wait(is_view_complete, START_TIMEOUT)
         time.sleep(READING_SECONDS)
-        run_job(Operations(cluster, config.parent / "state"), sys.argv[2])
+        run_job(cluster, Operations(cluster, config.parent / "state"), sys.argv[2])
     finally:
         cluster.close()
