@@ -17,6 +17,7 @@ from tests.bench import (
     extract,
     fault_detection,
     fleet,
+    history,
     host_overhead,
     idle_cpu,
     logs,
@@ -52,6 +53,7 @@ PARTS = (
     *LAB_PARTS,
     "cpu",
     "transfer",
+    "history",
     "proof",
     "explorer",
     "extract",
@@ -112,6 +114,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from idle_cpu.run_benchmark(directory, sorted({3, options.nodes}), quick)
         if "transfer" in parts:
             yield from transfer.run_benchmark(directory, quick)
+        if "history" in parts:
+            yield from history.run_benchmark(directory, quick)
         if "proof" in parts:
             yield from verification.run_benchmark(options.keep or directory / "snapshots", quick)
         if "explorer" in parts:
