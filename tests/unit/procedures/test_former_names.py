@@ -125,7 +125,7 @@ def test_old_run_that_lists_no_members_can_be_resumed_only_after_the_user_assign
     assert [run.id for run in prod.list_unattributed_runs()] == [run_id]
     assert_refused(prod, run_id)
     prod.adopt(run_id)
-    assert [run.id for run in prod.list_interrupted_runs()] == [run_id]
+    assert prod.get_interruption(run_id).id == run_id
     assert not test.list_unattributed_runs()
     assert_refused(test, run_id)
     for name in ("prod", "cluster"):
