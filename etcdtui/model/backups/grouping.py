@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from weakref import WeakValueDictionary
 
 from etcdtui.model.backups.copy_readings import CopyReading, make_files_key
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.manifest import Manifest
 
 _LOCATION_ORDER = {kind: number for number, kind in enumerate(LocationKind)}
+# A change to one listing leaves thousands of backups as they were, with their cached properties. The key is
+# the identity of a backup's copies, which cannot be reused while the backup holds them.
+_backup_by_copies: WeakValueDictionary[tuple[int, ...], Backup] = WeakValueDictionary()
 
 
 def apply_readings(copies: Iterable[BackupCopy], readings: Sequence[CopyReading]) -> list[BackupCopy]:
@@ -46,7 +50,7 @@ def group_copies_into_backups(all_copies: Iterable[BackupCopy]) -> tuple[Backup,
     for copy in all_copies:
         groups[copy.file_set.stamp, copy.file_set.dirty].append(copy)
     backups = [
-        _make_backup(stamp, dirty, copies)
+        _backup_by_copies.get(_identify_copies(copies)) or _make_backup(stamp, dirty, copies)
         for (stamp, dirty), group in groups.items()
         for copies in _split_by_backup(group)
     ]
@@ -126,7 +130,12 @@ def _make_backup(stamp: str, dirty: bool, copies: list[BackupCopy]) -> Backup:
         copies,
         key=lambda copy: (_LOCATION_ORDER[copy.location.kind], copy.location.name, copy.file_set.directory),
     )
-    return Backup(stamp, dirty, tuple(ordered), manifest)
+    backup = _backup_by_copies[_identify_copies(ordered)] = Backup(stamp, dirty, tuple(ordered), manifest)
+    return backup
+
+
+def _identify_copies(copies: Iterable[BackupCopy]) -> tuple[int, ...]:
+    return tuple(sorted(map(id, copies)))
 
 
 def _filter_trusted_copies(copies: list[BackupCopy]) -> list[BackupCopy]:

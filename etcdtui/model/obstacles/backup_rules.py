@@ -33,7 +33,7 @@ def require_recent_backup(situation: Situation) -> Iterator[Obstacle]:
         reason = describe_newest_backup(view)
         if last_verified := find_latest_verified_backup(view):
             hints.append(f"The last one is only {join_with_and(last_verified.location_phrases)}.")
-        backups = _list_off_cluster_backups(view)
+        backups = list(_iter_off_cluster_backups(view))
         if backups and all(backup.age(view.now) is None for backup in backups):
             hints.append(f"Backup {backups[0].stamp} is dated in the future.")
     elif event := describe_outdating_event(view, newest):
@@ -65,18 +65,18 @@ def describe_newest_backup(view: ClusterView) -> str:
 def _find_newest_backup(view: ClusterView) -> Backup | None:
     usable = (
         backup
-        for backup in _list_off_cluster_backups(view)
+        for backup in _iter_off_cluster_backups(view)
         if backup.age(view.now) is not None and _list_off_cluster_locations(view, backup)
     )
-    return min(usable, key=lambda backup: backup.age(view.now) or 0.0, default=None)
+    return next(usable, None)  # they come newest first
 
 
-def _list_off_cluster_backups(view: ClusterView) -> list[Backup]:
-    return [
+def _iter_off_cluster_backups(view: ClusterView) -> Iterator[Backup]:
+    return (
         backup
         for backup in list_own_backups(view)
         if backup.is_off_cluster and not backup.dirty and is_from_other_cluster(view, backup) is False
-    ]
+    )
 
 
 def _list_off_cluster_locations(view: ClusterView, backup: Backup) -> list[str]:

@@ -24,7 +24,7 @@ def clean_up_job_records(
     run = journal.read_run(run_id)
     unreachable_hosts: set[str] = set()
     _delete_run_job_records(run, delete_record, unreachable_hosts)
-    for other_run in journal.list_runs(run.cluster):
+    for other_run in journal.list_current_runs(run.cluster):
         needs_cleanup = other_run.abandon_reason and not (other_run.is_cleaned_up or other_run.was_taken_over)
         if not needs_cleanup:
             continue
