@@ -23,7 +23,9 @@ MAX_AGE_HOURS = 26  # a night's backup may start later, and take longer, than th
 STORE_NAME = "store"
 
 
-def make_entry(opened: ClusterConfig, store: Path | None) -> dict[str, Any]:
+def make_entry(
+    opened: ClusterConfig, store: Path | None, *, prunes_local: bool = True, prunes_store: bool = True
+) -> dict[str, Any]:
     entry: dict[str, Any] = {}
     if opened.kubeconfig is not None:
         entry["kubeconfig"] = _find_kubeconfig_file(opened.kubeconfig, opened.context or "")
@@ -35,9 +37,10 @@ def make_entry(opened: ClusterConfig, store: Path | None) -> dict[str, Any]:
         entry["discover"] = True  # a complete list would be outdated by the first replacement
         # It gets no name, because its address could then not be an alias in ssh_config.
         entry["hosts"] = [_drop_empty(address=host.address, port=host.port, user=host.user)]
-    entry["backups"] = {"max_age": MAX_AGE_HOURS, "keep": KEEP}
+    entry["backups"] = {"max_age": MAX_AGE_HOURS} | ({"keep": KEEP} if prunes_local else {})
     if store is not None:
-        entry["stores"] = [{"kind": "directory", "name": STORE_NAME, "path": str(store), "keep": KEEP}]
+        rule = {"keep": KEEP} if prunes_store else {}
+        entry["stores"] = [{"kind": "directory", "name": STORE_NAME, "path": str(store), **rule}]
     return entry
 
 

@@ -22,13 +22,17 @@ from etcdtui.cli.health.status_text import format_status
 from etcdtui.cli.terminal_output import StatusLine, print_error, print_wrapped
 from etcdtui.config.clusters import ClusterConfig, Config, load_config, parse_clusters, read_cluster_tables
 from etcdtui.config.entry_text import format_entry
-from etcdtui.config.new_entry import append_entry, make_entry
+from etcdtui.config.new_entry import STORE_NAME, append_entry, make_entry
 from etcdtui.config.selection import select_configured_cluster
-from etcdtui.errors import ConfigError
+from etcdtui.config.user import get_backups_directory
+from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.first_view import wait_for_sources
+from etcdtui.stores.base import DirectoryPath
+from etcdtui.stores.directory import DirectorySettings
 from etcdtui.text import sanitize
 
 
@@ -62,16 +66,42 @@ def find_or_add_entry(path: Path, options: argparse.Namespace) -> ClusterConfig 
     if not options.name and (twin := _find_twin(view, configured)):
         return _use_entry(twin.name, path, options)
     name = options.name or view.name
-    entry = make_entry(opened, options.store)
+    local_reason = _explain_local_backups(name)
+    store_reason = _explain_stored_backups(options.store, name) if options.store else ""
+    entry = make_entry(opened, options.store, prunes_local=not local_reason, prunes_store=not store_reason)
     append_entry(path, name, entry)
     print_wrapped(sanitize(f"Added {name} to {path}:", 4000))
     print(f"\n{format_entry(name, entry)}")
+    for reason in filter(None, (local_reason, store_reason)):
+        message = f"Nothing will be pruned in {reason}. To prune there, add a keep rule to the entry."
+        print_wrapped(sanitize(message, 4000) + "\n")
     if len(configured) == 1:
         print_wrapped(
             "The file now has two clusters, so commands need --cluster. Add "
             f"--cluster {sanitize(configured[0].name)} to any scheduled job that lacks it.\n"
         )
     return _load_entry(name, path)
+
+
+def _explain_local_backups(name: str) -> str:
+    """Name the directory and the reason if a new rule could delete backups that were meant to stay."""
+    directory = get_backups_directory(name)
+    try:
+        return f"{directory}, because it already holds backups" if os.listdir(directory) else ""
+    except FileNotFoundError:
+        return ""
+    except OSError:
+        return f"{directory}, because it cannot be listed"
+
+
+def _explain_stored_backups(store: Path, name: str) -> str:
+    """Like ``_explain_local_backups``. The store knows a share that is not mounted from an empty one."""
+    directory = make_safe_name(name)
+    try:
+        files = DirectorySettings(DirectoryPath(store)).open(STORE_NAME, os.environ).list(directory)
+    except EtcdTuiError:
+        return f"{store / directory}, because it cannot be listed"
+    return f"{store / directory}, because it already holds backups" if files else ""
 
 
 def _read_first_view(config: ClusterConfig) -> ClusterView:

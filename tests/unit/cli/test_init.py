@@ -8,7 +8,7 @@ import pytest
 from etcdtui.cli.main import main
 from etcdtui.cli.setup import entry
 from etcdtui.config.clusters import load_config
-from etcdtui.config.user import get_config_path, get_state_directory
+from etcdtui.config.user import get_backups_directory, get_config_path, get_state_directory
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.monitoring.state_directory.saved_inventory import Inventory, get_inventory_path, save_inventory
@@ -115,3 +115,20 @@ def test_timer_that_would_fail_at_night_is_not_printed(cluster, settings, token,
     (tmp_path / "clusters.toml").write_text(f'[clusters.prod]\nkubeconfig = "{tmp_path}/login"\n{settings}')
     assert main(["init", "--config", str(tmp_path / "clusters.toml"), "--timer"]) == exit_code
     assert bool(capsys.readouterr().out) == (exit_code == 0)
+
+
+@pytest.mark.parametrize("state", ["holds backups", "cannot be listed"])
+@pytest.mark.parametrize("location", ["local", "store"])
+def test_location_that_may_hold_earlier_backups_is_not_pruned(cluster, location, state, tmp_path, capsys):
+    store = tmp_path / "nas"
+    (store / "another").mkdir(parents=True)
+    (store / "another/snapshot.db").write_text("data")
+    directory = get_backups_directory("prod") if location == "local" else store / "prod"
+    file = directory / "2026-01-01_020000-m1/snapshot.db" if state == "holds backups" else directory
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text("data")
+    assert main([*INIT, "--name", "prod", "--store", str(store)]) == 0
+    config = load_config(get_config_path()).get_cluster("prod")
+    rules = {"local": config.backups.keep, "store": config.stores[0].keep}
+    assert [name for name, rule in rules.items() if rule.is_empty] == [location]
+    assert state in " ".join(capsys.readouterr().out.split())
