@@ -63,7 +63,7 @@ def find_or_add_entry(path: Path, options: argparse.Namespace) -> ClusterConfig 
             print_wrapped(line)
         print_error("No entry was written, because etcd could not be reached. Fix that, and run init again.")
         return None
-    if not options.name and (twin := _find_twin(view, configured)):
+    if twin := _find_twin(view, configured):
         return _use_entry(twin.name, path, options)
     name = options.name or view.name
     local_reason = _explain_local_backups(name)

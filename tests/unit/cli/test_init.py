@@ -65,6 +65,7 @@ def test_cluster_that_has_an_entry_under_other_addresses_gets_no_second_one(clus
     assert main([*INIT, "--name", "prod"]) == 0
     save_inventory(get_inventory_path(get_state_directory(), "prod"), Inventory(openshift_id="the-id"))
     assert main(["init", "--ssh", "core@tunnel"]) == 0
+    assert main(["init", "--ssh", "core@tunnel", "--name", "second"]) == 64
     assert list_names() == ["prod"]
 
 
