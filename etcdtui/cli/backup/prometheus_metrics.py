@@ -145,7 +145,7 @@ class MetricsFile:
 
     def __init__(self, path: Path | None, failure_content: str) -> None:
         self.path = path
-        self._failure_content = failure_content
+        self.failure_content = failure_content
         self._written = False
         self._cleanup = ExitStack()
         self.has_other_writer = False
@@ -157,7 +157,7 @@ class MetricsFile:
     def __exit__(self, *_: object) -> None:
         with self._cleanup:
             if not (self._written or self.has_other_writer):
-                self.write(self._failure_content)
+                self.write(self.failure_content)
 
     def record_start(self, metric: str, cluster: str) -> None:
         """Add ``metric`` to the last result, so that a run that is killed or hangs leaves a trace."""

@@ -66,8 +66,10 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
     cluster_name = vars(options).get("cluster", "")
     failure_metrics = prometheus_metrics.format_failed_rehearsal_metrics(cluster_name)
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
-        metrics.record_start(prometheus_metrics.REHEARSAL_START_METRIC, cluster_name)
         names = name_cluster_of(options.what, options)
+        cluster_name = names.get("cluster", cluster_name)
+        metrics.failure_content = prometheus_metrics.format_failed_rehearsal_metrics(cluster_name)
+        metrics.record_start(prometheus_metrics.REHEARSAL_START_METRIC, cluster_name)
         try:
             fetch_if_missing(options.what, options)
             source = resolve_last_to_path(options.what, options)
@@ -147,7 +149,9 @@ def _report_results(
 
     if as_json:
         print(json.dumps({**names, "rehearsals": list(map(_result_to_json, results))}, indent=2))
-    metrics.write(prometheus_metrics.format_rehearsal_metrics(results))
+    # Alerts select the cluster by name, which a damaged backup or one without a manifest does not tell.
+    labelled = [replace(result, cluster=names.get("cluster", result.cluster)) for result in results]
+    metrics.write(prometheus_metrics.format_rehearsal_metrics(labelled))
     exit_codes = [_EXIT_CODES[rehearsed.outcome.value] for rehearsed in results]
     return EXIT_NOT_RESTORED if EXIT_NOT_RESTORED in exit_codes else max(exit_codes)
 

@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli import main
+from etcdtui.cli.backup import rehearse
 from etcdtui.cli.backup.rehearse import EXIT_INTERRUPTED
-from etcdtui.errors import Cancelled
+from etcdtui.errors import Cancelled, ConfigError, DamagedBackup
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.monitoring import first_view
@@ -108,3 +109,19 @@ def test_metrics_record_success_interruption_and_usage_errors(tmp_path, monkeypa
     metrics.write_text(good)
     assert main.main(missing_file_args) == 64
     assert metrics.read_text().endswith('etcdtui_rehearsal_success{cluster="",snapshot=""} 0.0\n')
+
+
+@pytest.mark.parametrize("error", [None, DamagedBackup("snapshot.db", "Damaged."), ConfigError("No backup.")])
+def test_failure_is_labelled_with_the_opened_cluster_without_a_manifest(error, tmp_path, monkeypatch):
+    (config := tmp_path / "clusters.toml").write_text("[clusters.prod]")
+    (snapshot := tmp_path / "snapshot.db").write_bytes(b"damaged")
+
+    def resolve(*_: object) -> str:
+        if error:
+            raise error
+        return str(snapshot)
+
+    monkeypatch.setattr(rehearse, "resolve_last_to_path", resolve)
+    metrics = tmp_path / "rehearsal.prom"
+    assert main.main(["rehearse", "last", "--config", str(config), "--metrics-file", str(metrics)]) != 0
+    assert 'etcdtui_rehearsal_success{cluster="prod",' in metrics.read_text()
