@@ -152,7 +152,9 @@ class Console:
 
     @contextmanager
     def handle_signals(self) -> Iterator[Sequence[int]]:
-        """Cancel the run on Ctrl-C, SIGTERM or SIGHUP, and detach from it on a second signal.
+        """Cancel the run on Ctrl-C or SIGTERM, and detach from it on a second signal.
+
+        SIGHUP always detaches, because a lost terminal is no request to stop a job on a host.
 
         Yields the list of signals received so far. If the procedure is only watched, the first signal
         detaches, because a script that would leave the cluster half changed must not be stopped without
@@ -174,7 +176,7 @@ class Console:
     def obey_signals(self, signals: Sequence[int]) -> None:
         if self.engine is None or not signals:
             return
-        if len(signals) == 1 and not self._is_watch_only:
+        if len(signals) == 1 and signal.SIGHUP not in signals and not self._is_watch_only:
             self.engine.cancel()
         else:
             self.engine.leave()

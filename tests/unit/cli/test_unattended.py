@@ -209,7 +209,10 @@ def test_ctrl_c_during_debug_pod_cleanup_does_not_change_the_result_of_the_proce
     assert finished.ending is Ending.DONE
 
 
-def test_ctrl_c_leaves_the_restore_script_running(tmp_path):
+@pytest.mark.parametrize(("number", "is_restore"), [(signal.SIGINT, True), (signal.SIGHUP, False)])
+def test_job_outlasts_a_hangup_and_that_of_a_restore_also_ctrl_c(
+    tmp_path, set_hangup_handler, number, is_restore
+):
     jobs, out = FakeJobs(polls_needed=10_000), io.StringIO()
 
     def start_engine(plan: Procedure, emit: Callable[[Event], None]) -> Engine:
@@ -217,13 +220,14 @@ def test_ctrl_c_leaves_the_restore_script_running(tmp_path):
 
         def interrupt() -> None:
             poll_until(lambda: jobs.started)
-            os.kill(os.getpid(), signal.SIGINT)
+            os.kill(os.getpid(), number)
 
         for target in (engine.run, interrupt):
             threading.Thread(target=target, daemon=True).start()
         return engine
 
-    finished = run_headless(Console(as_restore(make_procedure(make_job_step())), out=out), start_engine)
+    plan = make_procedure(make_job_step())
+    finished = run_headless(Console(as_restore(plan) if is_restore else plan, out=out), start_engine)
     assert finished.ending is Ending.STOPPED and "is still running" in finished.message
     assert not jobs.cancelled
 
@@ -244,8 +248,8 @@ def test_hangup_counts_once_and_not_at_all_under_nohup(set_hangup_handler, handl
     assert len(received) == count and signal.getsignal(signal.SIGHUP) is handler
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_signal_cancels_the_running_step(tmp_path, set_hangup_handler, number):
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_signal_cancels_the_running_step(tmp_path, number):
     def work(context: StepContext, report: Reporter) -> CheckResult:
         os.kill(os.getpid(), number)
         assert report.cancelled.wait(WAIT_TIMEOUT)
