@@ -19,6 +19,7 @@ from etcdtui.text import sanitize
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.model.cluster.view import ClusterView
+    from etcdtui.procedures.doctor.results import DoctorResult
 
 EXIT_CHECK_FAILED = 1
 
@@ -87,6 +88,7 @@ def _parse_image(argument: str) -> str:
 def _run_init_command(options: argparse.Namespace) -> int:
     from etcdtui.cli.setup.entry import find_or_add_entry
     from etcdtui.config.user import get_config_path
+    from etcdtui.procedures.doctor.results import choose_exit_code
 
     path = vars(options).get("config") or get_config_path()
     output = sys.stdout
@@ -102,24 +104,26 @@ def _run_init_command(options: argparse.Namespace) -> int:
                 exit_code, text = _make_schedule(config, path, selection, options.cronjob)
                 output.write(text)
                 return exit_code
-            exit_code, _ = _check_entry(config, selection)
+            _, results = _check_entry(config, selection)
+            exit_code = choose_exit_code(results)
             if exit_code == 0:
                 command = format_cli_command("init", "--timer")
                 print_wrapped(sanitize(Advice("For a script that installs a nightly backup, run:", command)))
             return exit_code
 
 
-def _check_entry(config: ClusterConfig, selection: argparse.Namespace) -> tuple[int, ClusterView]:
+def _check_entry(
+    config: ClusterConfig, selection: argparse.Namespace
+) -> tuple[ClusterView, list[DoctorResult]]:
     from etcdtui.cli.doctor import check_cluster, format_results
     from etcdtui.procedures.doctor.checkup import list_all_hosts
-    from etcdtui.procedures.doctor.results import Topic, choose_exit_code
+    from etcdtui.procedures.doctor.results import Topic
 
     view, results = check_cluster(config, selection)
     for line in format_results(view.name, results, list_all_hosts(view)):
         print(line)
     # A new entry has no backup yet, and the nightly one is the cure for an old one.
-    setup_results = (result for result in results if result.topic not in (Topic.BACKUP, Topic.REHEARSAL))
-    return choose_exit_code(setup_results), view
+    return view, [result for result in results if result.topic not in (Topic.BACKUP, Topic.REHEARSAL)]
 
 
 def _make_schedule(
@@ -137,8 +141,8 @@ def _make_schedule(
     if image:  # The job has a login of its own, so the checks of this machine say nothing about it.
         return 0, cronjob.format_cronjob(config, read_cluster_tables(path)[config.name], image)
     os.environ.pop("SSH_AUTH_SOCK", None)  # a timer has no agent
-    _, view = _check_entry(config, selection)
-    if obstacle := timer.explain_unusable_login(config, view):
+    view, results = _check_entry(config, selection)
+    if obstacle := timer.explain_unusable_login(config, view) or timer.explain_failed_checks(view, results):
         print_error(sanitize(obstacle, 2000))
         return EXIT_CHECK_FAILED, ""
     return 0, timer.format_install_script(config, timer.inspect_machine(config, path, view))

@@ -24,11 +24,20 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.readiness import is_reached_over_ssh
+from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, DoctorState, Topic
+from etcdtui.text import join_with_and
 
 CREDENTIALS_FILE = "/etc/etcdtui.env"
 # The timer must find the same keys, programs, journal and backups as its user. None of these holds a secret.
 _INHERITED_VARIABLES = ("HOME", "PATH", "XDG_DATA_HOME", "XDG_STATE_HOME", "SSL_CERT_FILE")
 _MAX_NAME_LENGTH = 100  # a unit's name is limited too
+# These concern only a restore, or the next backup cures them.
+_HARMLESS_CODES = (
+    DoctorCode.SCRIPT_UNKNOWN,
+    DoctorCode.HOST_UNFIT,
+    DoctorCode.UPLOAD_MISSING,
+    DoctorCode.WRONG_KEY,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +64,27 @@ def explain_unusable_login(config: ClusterConfig, view: ClusterView) -> str:
     return (
         f"A timer would fail, because {reason}, or set identity in the entry's ssh table to a key without a "
         "passphrase."
+    )
+
+
+def explain_failed_checks(view: ClusterView, results: Sequence[DoctorResult]) -> str:
+    """Name the failed checks that a backup needs, or return ""."""
+    has_ssh = any(map(is_reached_over_ssh, view.hosts))
+
+    def is_needed(result: DoctorResult) -> bool:
+        if result.topic is Topic.PERMISSIONS:
+            return not has_ssh and any(feature.startswith("backup") for feature in result.subjects)
+        if result.topic is Topic.API:
+            return not has_ssh
+        # One host that can be reached is enough, which ``explain_unusable_login`` checks.
+        return result.topic not in (Topic.SSH, Topic.EXEC) and result.code not in _HARMLESS_CODES
+
+    failed = (result for result in results if result.state is DoctorState.FAILED and is_needed(result))
+    if not (labels := list(dict.fromkeys(result.topic.label for result in failed))):
+        return ""
+    return (
+        f"No script was printed, because a backup needs what has failed above ({join_with_and(labels)}). "
+        "Fix that, and run init again."
     )
 
 

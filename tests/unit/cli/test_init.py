@@ -133,3 +133,21 @@ def test_location_that_may_hold_earlier_backups_is_not_pruned(cluster, location,
     rules = {"local": config.backups.keep, "store": config.stores[0].keep}
     assert [name for name, rule in rules.items() if rule.is_empty] == [location]
     assert state in " ".join(capsys.readouterr().out.split())
+
+
+@pytest.mark.parametrize(
+    ("topic", "code", "exit_code"),
+    [
+        (Topic.SUDO, DoctorCode.SUDO_REFUSED, 1),
+        (Topic.STORE, DoctorCode.DIRECTORY_UNWRITABLE, 1),
+        (Topic.STORE, DoctorCode.UPLOAD_MISSING, 0),
+        (Topic.SCRIPTS, DoctorCode.SCRIPT_UNKNOWN, 0),
+        (Topic.API, DoctorCode.LOGIN_REFUSED, 0),
+    ],
+)
+def test_timer_is_printed_only_if_the_checks_that_a_backup_needs_pass(
+    cluster, topic, code, exit_code, capsys
+):
+    cluster.results.append(DoctorResult(topic, code, "It has failed."))
+    assert main([*INIT, "--timer"]) == exit_code
+    assert bool(capsys.readouterr().out) == (exit_code == 0)
