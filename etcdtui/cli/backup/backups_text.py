@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 def format_backup_table(view: ClusterView) -> Iterator[str]:
     """Yield a line for each backup, newest first, and then for each location that could not be listed."""
     from etcdtui.model.cluster.storage.backup_inventory import (
+        describe_doubted_backups,
         describe_outdating_event,
         describe_searched_directories,
         describe_searched_stores,
@@ -61,6 +62,8 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
         yield ColouredText(*zip((*aligned, locations), tones, strict=True))
     if event:
         yield ColouredText((f"The last backup is from before {event}. Take a new one.", Tone.WARN))
+    if doubt := describe_doubted_backups(view):
+        yield doubt
     gaps = [listing.search_gap for listing in view.locations if listing.search_gap and view.known_backups]
     yield from (ColouredText((sanitize(gap, 500), Tone.MUTED)) for gap in gaps)
     yield from (

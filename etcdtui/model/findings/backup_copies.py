@@ -14,6 +14,7 @@ from etcdtui.model.backups.locations import Backup, BackupCopy, Location, Locati
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_doubted_backups,
     describe_outdating_event,
     describe_searched_directories,
     describe_searched_stores,
@@ -135,7 +136,9 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
         summary = describe_no_backup_found(view)
         evidence = make_rows("Hosts", describe_searched_directories(view))
         evidence += make_rows("Stores", describe_searched_stores(view))
-        if any(backup.has_both_files for backup in view.known_backups):
+        if doubt := describe_doubted_backups(view):
+            evidence += make_rows("Note", doubt)
+        elif any(backup.has_both_files for backup in view.known_backups):
             evidence += make_rows("Note", "The backups that were found are from another cluster.")
     else:
         code = FindingCode.BACKUP_UNVERIFIED

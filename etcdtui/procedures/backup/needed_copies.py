@@ -16,7 +16,11 @@ from pathlib import Path
 from etcdtui.errors import EtcdTuiError
 from etcdtui.local_files import compute_sha256
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location
-from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_locations, list_own_backups
+from etcdtui.model.cluster.storage.backup_inventory import (
+    find_unavailable_locations,
+    is_outside_own_directory,
+    list_own_backups,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.open_runs import list_open_runs
 from etcdtui.procedures.journal.reader import RunRecord
@@ -103,6 +107,8 @@ def _find_newest_copies(
         plain = [copy for copy in (*leaving, *staying) if not (copy.encrypted or copy.is_packed)]
         if any(copy.is_verified for copy in plain):
             return
+        if backup.description is None:  # then only its directory says whose it is
+            plain = [copy for copy in plain if not is_outside_own_directory(copy, view.storage_name)]
         has_plausible_backup = has_plausible_backup or bool(plain)
 
 

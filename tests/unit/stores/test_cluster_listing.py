@@ -1,15 +1,19 @@
 """A store is searched for a job's backups, and that never harms the listing of etcdtui's own."""
 
 import os
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from etcdtui.cli.backup.backups_text import format_backup_table
 from etcdtui.errors import Forbidden
-from etcdtui.model.backups.locations import LocationView
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
 from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.backup.needed_copies import find_needed_copies
 from etcdtui.stores import cluster_listing
 from etcdtui.stores.base import StoreFault
 from etcdtui.stores.cluster_listing import ClusterLister
@@ -122,7 +126,7 @@ def make_read_copy(day, **changes):
 @pytest.mark.parametrize(
     ("others", "counts"),
     [
-        ((), True),
+        ((), False),
         ((make_local_copy(1),), False),
         ((make_read_copy(1),), True),
         ((make_read_copy(1), make_read_copy(2, cluster="test", members=FOREIGN_MEMBERS)), False),
@@ -131,4 +135,37 @@ def make_read_copy(day, **changes):
 )
 def test_unread_backup_of_a_job_displaces_no_other_unless_the_store_is_this_clusters(others, counts):
     view = make_view_with_copies(make_copy(NEXUS, stamp=stamp_after_days(3)), *others)
+    assert any(backup.stamp == stamp_after_days(3) for backup in list_own_backups(view)) is counts
+    assert any("may be another cluster's" in line for line in format_backup_table(view)) is not counts
+
+
+def move(copy, directory):
+    return replace(copy, file_set=replace(copy.file_set, directory=directory))
+
+
+@pytest.mark.parametrize(
+    ("read", "unread", "counts"),
+    [
+        ("nightly", "nightly", True),
+        ("nightly/2026-09-22", "nightly/2026-09-24", True),
+        ("nightly", "staging", False),
+        ("etcd/ocp1", "etcd/ocp2", False),
+        ("2026/09/22/live", "2026/09/24/staging", False),
+    ],
+)
+def test_read_backup_vouches_only_for_the_directory_of_its_job(read, unread, counts):
+    newest = move(make_copy(NEXUS, stamp=stamp_after_days(3)), unread)
+    view = make_view_with_copies(newest, move(make_read_copy(1), read))
     assert (list_own_backups(view)[0].stamp == stamp_after_days(3)) is counts
+
+
+def test_backup_is_missing_if_the_only_one_may_be_another_clusters():
+    findings = assess_cluster(make_view_with_copies(make_copy(NEXUS))).findings
+    (finding,) = (finding for finding in findings if finding.key == "backup")
+    assert finding.code is FindingCode.BACKUP_MISSING and f"verify {STAMP}" in finding.evidence_text
+
+
+def test_unread_backup_of_a_job_never_stands_in_for_the_newest_one_elsewhere():
+    ours = make_copy(LOCAL_MACHINE, stamp=stamp_after_days(2))
+    view = make_view_with_copies(make_copy(NEXUS, stamp=stamp_after_days(3)), ours, make_read_copy(1))
+    assert [needed.copy for needed in find_needed_copies(view, [ours])] == [ours]

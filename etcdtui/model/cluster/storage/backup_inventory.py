@@ -7,10 +7,12 @@ of any age.
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable
 from functools import lru_cache
 
+from etcdtui.advice_text import Advice
 from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
@@ -18,9 +20,10 @@ from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.unknown import Unknown
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import format_count, join_with_and, sanitize
 
 MIN_MEMBERS_WITH_SPARE = 3  # a smaller cluster is left with one member by a single removal
+_DATE_PATTERN = re.compile(r"20\d\d[-_/.]?\d\d[-_/.:T\d]*")  # a job may make a directory for each night
 
 
 def list_own_backups(view: ClusterView) -> tuple[Backup, ...]:
@@ -28,11 +31,37 @@ def list_own_backups(view: ClusterView) -> tuple[Backup, ...]:
 
     A backup that is packed, unverified or of unknown origin is included, since it has only not been read.
     Parts of a backup and backups of another cluster are not. A packed one is left out while its unpacked
-    files are within reach, and a doubted one while there is any other. ``view.known_backups`` has all of
-    these, for listings and for lookups by name.
+    files are within reach, and a doubted one until it is read. ``view.known_backups`` has all of these, for
+    listings and for lookups by name.
     """
-    backups = IdentityKey(view.known_backups)
-    return _filter_own_backups(backups, get_cluster_identity(view), find_unavailable_locations(view))
+    own, _ = _split_known_backups(view)
+    return own
+
+
+def list_doubted_backups(view: ClusterView) -> tuple[Backup, ...]:
+    """Return the unread backups in stores that may be this cluster's or another's, newest first."""
+    _, doubted = _split_known_backups(view)
+    return doubted
+
+
+def describe_doubted_backups(view: ClusterView) -> str:
+    """Say that there are such backups, and how to settle the newest, or return ""."""
+    if not (doubted := list_doubted_backups(view)):
+        return ""
+    newest, *older = doubted
+    others = f" The same is true of {format_count(len(older), 'older backup')}." if older else ""
+    return Advice(
+        f"{newest.stamp} {sanitize(join_with_and(newest.location_phrases))} has not been read, and may be "
+        f"another cluster's.{others} To find out, run:",
+        view.hints.format_cli_command("verify", newest.stamp),
+    )
+
+
+def is_outside_own_directory(copy: BackupCopy, storage_name: str) -> bool:
+    """Return whether the copy is in a part of a store that any cluster's job may write to."""
+    if copy.location.kind is not LocationKind.STORE:
+        return False
+    return not f"{copy.file_set.directory}/".startswith(f"{make_safe_name(storage_name)}/")
 
 
 def is_from_other_cluster(view: ClusterView, backup: Backup) -> bool | None:
@@ -212,45 +241,61 @@ def _list_own_verified_backups(view: ClusterView) -> tuple[Backup, ...]:
     return _filter_own_verified_backups(IdentityKey(list_own_backups(view)), get_cluster_identity(view))
 
 
+def _split_known_backups(view: ClusterView) -> tuple[tuple[Backup, ...], tuple[Backup, ...]]:
+    backups = IdentityKey(view.known_backups)
+    return _split_backups(backups, get_cluster_identity(view), find_unavailable_locations(view))
+
+
 @lru_cache(maxsize=16)
-def _filter_own_backups(
+def _split_backups(
     backups: IdentityKey[tuple[Backup, ...]], cluster: RunningCluster, unavailable: frozenset[Location]
-) -> tuple[Backup, ...]:
-    own = [backup for backup in backups.value if backup.has_both_files and not backup.is_foreign_to(cluster)]
-    own = _drop_doubted_backups(own, backups.value, cluster) or own
+) -> tuple[tuple[Backup, ...], tuple[Backup, ...]]:
+    """Return this cluster's backups, and the doubted ones."""
+    candidates = [
+        backup for backup in backups.value if backup.has_both_files and not backup.is_foreign_to(cluster)
+    ]
+    doubted = _find_doubted_backups(candidates, backups.value, cluster)
+    doubted_ids = set(map(id, doubted))
+    own = [backup for backup in candidates if id(backup) not in doubted_ids]
     unpacked = {
         (backup.stamp, backup.dirty)
         for backup in own
         for copy in backup.copies
         if copy.is_complete and copy.is_usable and copy.location not in unavailable
     }
-    return tuple(
-        backup for backup in own if not (backup.is_packed and (backup.stamp, backup.dirty) in unpacked)
-    )
+
+    def is_distinct(backup: Backup) -> bool:
+        return not (backup.is_packed and (backup.stamp, backup.dirty) in unpacked)
+
+    return tuple(filter(is_distinct, own)), tuple(filter(is_distinct, doubted))
 
 
-def _drop_doubted_backups(
+def _find_doubted_backups(
     candidates: Iterable[Backup], all_backups: Iterable[Backup], cluster: RunningCluster
 ) -> list[Backup]:
     """Jobs of several clusters may share a store. What lies there outside this cluster's directory counts
-    once it has been read, or once all that was read there has turned out to be this cluster's.
+    once it has been read, or once all that was read in its job's directory has turned out to be ours.
     """
-    own_prefix = f"{make_safe_name(cluster.name)}/"
 
-    def is_outside(copy: BackupCopy) -> bool:
-        is_in_store = copy.location.kind is LocationKind.STORE
-        return is_in_store and not f"{copy.file_set.directory}/".startswith(own_prefix)
+    def identify_job(copy: BackupCopy) -> tuple[Location, str]:
+        return copy.location, _DATE_PATTERN.sub("", copy.file_set.directory)
 
-    answers: dict[Location, set[bool]] = defaultdict(set)
+    answers: dict[tuple[Location, str], set[bool]] = defaultdict(set)
     for backup in all_backups:
-        for copy in filter(is_outside, backup.copies):
-            if (is_foreign := backup.is_foreign_to(cluster)) is not None:
-                answers[copy.location].add(is_foreign)
+        for copy in backup.copies:
+            if (
+                is_outside_own_directory(copy, cluster.name)
+                and (is_foreign := backup.is_foreign_to(cluster)) is not None
+            ):
+                answers[identify_job(copy)].add(is_foreign)
     return [
         backup
         for backup in candidates
-        if backup.description is not None
-        or any(not is_outside(copy) or answers[copy.location] == {False} for copy in backup.copies)
+        if backup.description is None
+        and all(
+            is_outside_own_directory(copy, cluster.name) and answers[identify_job(copy)] != {False}
+            for copy in backup.copies
+        )
     ]
 
 
