@@ -99,11 +99,14 @@ def _choose_backup(view: ClusterView) -> Backup:
 def _print_choice(view: ClusterView, backup: Backup) -> None:
     """It goes to standard error, because standard output belongs to the command."""
     from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
+    from etcdtui.model.planning.backup_proposal import describe_doubted_newer_backups
     from etcdtui.model.sources.unknown import describe_unknown
 
     message = f"etcdtui: Using {backup.stamp}, the newest backup of {view.name} that was found."
     if unlisted := describe_unknown(find_unlisted_locations(view).values(), brief=True):
         message += f" Not read: {unlisted}."
+    if skipped := describe_doubted_newer_backups(view, backup):
+        message += f" Skipped: {skipped}."
     print_wrapped(sanitize(message, 2000), sys.stderr)
 
 

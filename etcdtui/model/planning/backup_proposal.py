@@ -9,12 +9,13 @@ from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import (
     find_unavailable_locations,
     is_from_other_cluster,
+    list_doubted_backups,
     list_own_backups,
 )
 from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.text import sanitize
+from etcdtui.text import join_with_and, sanitize
 
 
 def find_proposed_backup(view: ClusterView, *, without: Backup | None = None) -> Backup | None:
@@ -26,7 +27,9 @@ def find_proposed_backup(view: ClusterView, *, without: Backup | None = None) ->
 def find_passed_over_backup(view: ClusterView) -> Backup | None:
     """Return the best of the usable backups that must be chosen by name."""
     own_backups = list_own_backups(view)
-    return find_best_backup(view, (b for b in own_backups if b.is_pre_restore or b.is_pre_update))
+    best = find_best_backup(view, (b for b in own_backups if b.is_pre_restore or b.is_pre_update))
+    doubted = (backup for backup in list_doubted_backups(view) if list_usable_copies(view, backup))
+    return next(doubted, best)
 
 
 def describe_missing_proposal(view: ClusterView) -> str:
@@ -35,6 +38,8 @@ def describe_missing_proposal(view: ClusterView) -> str:
     if backup is None:
         return qualify_missing_backup(view, f"No usable backup of {name} was found")
     origin = "OpenShift took before an update" if backup.is_pre_update else "was taken just before a restore"
+    if not (backup.is_pre_update or backup.is_pre_restore):
+        origin = "has not been read, and may be another cluster's"
     return (
         f"{qualify_missing_backup(view, f'No regular backup of {name} was found')} "
         f"There is the backup {backup.stamp}, which {origin}. It is used only if you choose it."
@@ -58,11 +63,11 @@ def find_best_backup(view: ClusterView, backups: Iterable[Backup]) -> Backup | N
 
 def list_restore_choices(view: ClusterView) -> tuple[Backup, ...]:
     """Return what a restore lists: also those that it refuses, but an unpacked backup only once."""
-    own_ids = set(map(id, list_own_backups(view)))
+    listed_ids = set(map(id, (*list_own_backups(view), *list_doubted_backups(view))))
     return tuple(
         backup
         for backup in view.known_backups
-        if not backup.is_packed or id(backup) in own_ids or is_from_other_cluster(view, backup)
+        if not backup.is_packed or id(backup) in listed_ids or is_from_other_cluster(view, backup)
     )
 
 
@@ -76,6 +81,16 @@ def find_unreachable_newer_backup(view: ClusterView, chosen: Backup) -> Backup |
         and list_undamaged_copies(backup)
     )
     return next(skipped, None)
+
+
+def describe_doubted_newer_backups(view: ClusterView, chosen: Backup) -> str:
+    """Name the backups that are passed over for ``chosen`` because their cluster is unknown, or return ""."""
+    newer = [b for b in list_doubted_backups(view) if _is_newer(b, chosen) and list_undamaged_copies(b)]
+    if not newer:
+        return ""
+    others = f" and {len(newer) - 1} more" if len(newer) > 1 else ""
+    locations = sanitize(join_with_and(newer[0].location_phrases))
+    return f"the newer backup {newer[0].stamp} {locations}{others}, unread and perhaps another cluster's"
 
 
 def list_undamaged_copies(backup: Backup) -> list[BackupCopy]:

@@ -11,7 +11,11 @@ from dataclasses import dataclass
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster, list_own_backups
+from etcdtui.model.cluster.storage.backup_inventory import (
+    is_from_other_cluster,
+    list_doubted_backups,
+    list_own_backups,
+)
 from etcdtui.model.cluster.storage.surviving_data import (
     BackupGap,
     Survivor,
@@ -67,7 +71,8 @@ class DataInventory:
         names = [
             f"a backup in {sanitize(gap.subject, 100)}" for location, gap in unlisted if not location.is_host
         ]
-        newest = next(iter(self.backups), None)
+        candidates = (*self.backups[:1], *list_doubted_backups(self.view)[:1])
+        newest = max(candidates, key=lambda backup: backup.taken_at or 0.0, default=None)
         if newest is not None and newest.revision is None and not newest.is_damaged:
             names.insert(0, f"the unread {format_backup_label(newest, self.view.now)}")
         return tuple(names)

@@ -28,6 +28,7 @@ from etcdtui.model.cluster.storage.surviving_data import (
 )
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.planning.backup_proposal import (
+    describe_doubted_newer_backups,
     describe_missing_proposal,
     find_passed_over_backup,
     find_proposed_backup,
@@ -114,10 +115,14 @@ def name_other_backups(view: ClusterView, backup: Backup, chosen_backup: ChosenB
     """Return ``chosen_backup`` with the backup to use if it fails, and any newer one that was passed over."""
     fallback = find_proposed_backup(view, without=backup)
     unreachable = find_unreachable_newer_backup(view, backup)
+    skipped = (
+        _describe_skipped_backup(unreachable) if unreachable else "",
+        describe_doubted_newer_backups(view, backup),
+    )
     return replace(
         chosen_backup,
         next_backup=fallback.stamp if fallback else "",
-        skipped=_describe_skipped_backup(unreachable) if unreachable else "",
+        skipped="; ".join(filter(None, skipped)),
     )
 
 

@@ -1,5 +1,6 @@
 """A backup without a manifest counts like one that etcdtui took: on a host, on this machine or in a store."""
 
+import gzip
 import os
 import shutil
 import time
@@ -19,7 +20,7 @@ from etcdtui.model.cluster.storage.backup_inventory import (
     find_pending_uploads,
     is_from_other_cluster,
 )
-from etcdtui.model.planning.backup_proposal import find_proposed_backup
+from etcdtui.model.planning.backup_proposal import find_proposed_backup, list_restore_choices
 from etcdtui.monitoring.state_directory.verification_records import list_local_file, remove_record
 from etcdtui.procedures.backup.downloads import host_files
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
@@ -571,3 +572,26 @@ def test_backup_outside_the_clusters_directory_is_fetched_and_never_pruned(start
     stores = tuple(replace(store, rule=RetentionRule(count=1)) for store in locations.stores)
     assert any(backup.stamp == stamp and "nas" in backup.location_labels for backup in view.known_backups)
     assert not list_removable_backups(view, replace(locations, stores=stores), cluster.now)
+
+
+@pytest.mark.parametrize("has_older", [True, False])
+@pytest.mark.parametrize("form", ["packed", "encrypted"])
+def test_restore_lists_and_names_a_jobs_newer_backup_that_it_has_not_read(start, tmp_path, form, has_older):
+    _, etcdtui, take = start(identity=tmp_path / "identity")
+    older = take("host") if has_older else None
+    newer = take("store")
+    if form == "encrypted":
+        encrypt_store(tmp_path)
+    else:
+        snapshot = next((tmp_path / "nas").rglob("*.db"))
+        snapshot.with_suffix(".db.gz").write_bytes(gzip.compress(snapshot.read_bytes()))
+        snapshot.unlink()
+    (tmp_path / "nas/prod").rename(tmp_path / "nas/nightly")
+    assert list_restore_choices(survey(etcdtui).view)[0].stamp == newer
+    if has_older:
+        plan = etcdtui.plan_restore()
+        assert plan.decision.backup.stamp == older and newer in dict(plan.summary)["Skipped"]
+    else:
+        with pytest.raises(NotAllowed) as refusal:
+            etcdtui.plan_restore()
+        assert f"--backup {newer}" in str(refusal.value)
