@@ -14,13 +14,11 @@ from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.stores.base import OWN_NAME_PATTERN, TOP_DIRECTORY, BackupStore, StoreObjectInfo, TooManyFiles
-from etcdtui.text import format_number, sanitize
+from etcdtui.text import format_number, join_with_and, sanitize
 
 MAX_SEARCHED_FILES = 10_000  # every command waits for the search
-_UPLOADED_MANIFEST_PATTERN = re.compile(
-    rf"(?P<cluster>.+/)(?P<stamp>\d{{4}}-\d\d-\d\d_\d{{6}})-[^/]+/snapshot_(?P=stamp)"
-    rf"\w*{re.escape(MANIFEST_SUFFIX)}"
-)
+_UPLOAD_PATTERN = re.compile(r"(?P<cluster>.+)/\d{4}-\d\d-\d\d_\d{6}-[^/]+/[^/]+")
+_MAX_NAMED_DIRECTORIES = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,11 +53,11 @@ class ClusterLister:
     def list_files(self, store: BackupStore, location_name: str) -> StoreListing:
         """Raises the store's errors, but only those that concern the cluster's own directory."""
         objects, gap = self._search(store)
-        manifests = (_UPLOADED_MANIFEST_PATTERN.fullmatch(stored.name) for stored in objects)
-        other_clusters = tuple({match["cluster"] for match in manifests if match})
+        manifests = (stored for stored in objects if stored.name.endswith(MANIFEST_SUFFIX))
+        other_clusters = set(filter(None, map(self._find_other_cluster, manifests)))
         files, archived = [], {}
         for stored in objects:
-            if stored.name.startswith(other_clusters) and not self._is_own(stored):
+            if self._find_other_cluster(stored) in other_clusters:
                 continue
             if stored.name.endswith(MANIFEST_SUFFIX) and not self._is_usable_manifest(stored):
                 continue
@@ -68,7 +66,14 @@ class ClusterLister:
             files.append(ListedFile(location_name, directory, name, stored.size, stored.modified or 0.0))
             if stored.archived_as:
                 archived[directory, name] = stored.archived_as
+        if other_clusters:
+            gap = f"{gap} {_describe_skipped_uploads(store, sorted(other_clusters))}".strip()
         return StoreListing(tuple(files), archived, gap)
+
+    def _find_other_cluster(self, stored: StoreObjectInfo) -> str:
+        """Return the directory of the other cluster for which etcdtui would have given this name, or ""."""
+        match = None if self._is_own(stored) else _UPLOAD_PATTERN.fullmatch(stored.name)
+        return match["cluster"] if match else ""
 
     def _search(self, store: BackupStore) -> tuple[Sequence[StoreObjectInfo], str]:
         """Return all objects, or at least those in the cluster's directory, and what was left out."""
@@ -106,3 +111,11 @@ class ClusterLister:
 
     def _is_own(self, stored: StoreObjectInfo) -> bool:
         return stored.name.startswith(f"{self._directory}/")
+
+
+def _describe_skipped_uploads(store: BackupStore, directories: Sequence[str]) -> str:
+    names = [sanitize(directory, 60) for directory in directories[:_MAX_NAMED_DIRECTORIES]]
+    if len(directories) > len(names):
+        names.append(f"{len(directories) - len(names)} more")
+    skipped = join_with_and(names)
+    return f"In “{store.name}”, the backups that etcdtui stored under other names were skipped: {skipped}."

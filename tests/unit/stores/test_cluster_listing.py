@@ -71,9 +71,11 @@ def test_backup_of_a_job_can_be_read_anywhere_and_has_no_manifest(store, tmp_pat
 
 
 @pytest.mark.parametrize("cluster", ["test", "prod2", "team/prod"])
-def test_directory_of_another_cluster_is_left_out(store, tmp_path, cluster):
-    write_files(tmp_path / "share" / cluster, f"{STAMP}-m1/{MANIFEST}", f"night/{SNAPSHOT}")
-    assert search(store) == (OWN, "")
+def test_uploads_of_another_cluster_are_named_and_hide_no_backup_of_a_job(store, tmp_path, cluster):
+    uploads = (f"{STAMP}-m1/{MANIFEST}", f"{STAMP}-m1/{SNAPSHOT}", f"{STAMP}-m2/{SNAPSHOT}")
+    write_files(tmp_path / "share" / cluster, *uploads, f"night/{SNAPSHOT}")
+    names, gap = search(store)
+    assert names == {*OWN, f"{cluster}/night/{SNAPSHOT}"} and gap.endswith(f"skipped: {cluster}.")
 
 
 def test_own_directory_may_be_a_link(store, tmp_path):
@@ -113,7 +115,7 @@ def test_login_that_may_list_only_the_own_directory_still_works(store, monkeypat
     assert names == OWN and "Only the directory prod" in gap
 
 
-@pytest.mark.parametrize(("gap", "expected"), [("", "all of “nexus”"), ("Only prod.", "Only prod.")])
+@pytest.mark.parametrize(("gap", "expected"), [("", "Searched “nexus”"), ("Only prod.", "Only prod.")])
 def test_empty_listing_says_where_the_store_was_searched(gap, expected):
     view = make_healthy_view(hosts=(), locations=(LocationView(NEXUS, Reading((), NOW), gap),))
     assert expected in next(format_backup_table(view))

@@ -115,7 +115,7 @@ def describe_searched_stores(view: ClusterView) -> str:
         return ""
     stores = [x for x in view.locations if x.location.kind is LocationKind.STORE and x.is_listed]
     names = [f"“{sanitize(store.location.name)}”" for store in stores if not store.search_gap]
-    searched = f"Searched all of {join_with_and(names)}, except other clusters' directories." if names else ""
+    searched = f"Searched {join_with_and(names)}, except links and hidden directories." if names else ""
     return " ".join(filter(None, (searched, *(sanitize(store.search_gap, 500) for store in stores))))
 
 
