@@ -240,6 +240,8 @@ class _Advisor:
 
     def finish_remaining_work(self) -> NextStep:
         end = self._end
+        if end.needs.stores and self._hints.cluster_options is not None and not self._has_lost_quorum:
+            return self._replace_upload_with_backup()
         if end.needs.stores:
             key = self._format_key(WriteKey.UPLOAD)
             if self._access_step:
@@ -276,6 +278,14 @@ class _Advisor:
             Advice("To see what the cluster needs now, run:", command),
         )
         return NextStep(NextStepKind.DIAGNOSE, Advice(lead_in, advice), command=command)
+
+    def _replace_upload_with_backup(self) -> NextStep:
+        """Only the dashboard can upload, and a store that has a newer backup needs no older one."""
+        key = self._format_key(WriteKey.BACKUP)
+        if self._access_step:
+            return add_later_step(self._access_step, cite_hint("Then take a new backup", key), None)
+        message = cite_hint("Once the store accepts uploads, take a new backup", key)
+        return NextStep(NextStepKind.BACKUP, message, command=self._hints.format_command(WriteKey.BACKUP))
 
     def _find_step_for_failed_pod(self) -> NextStep | None:
         """The finding about the run's lock knows whether its restore pod can start again."""

@@ -199,6 +199,10 @@ def check_missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[
         may_be_uploading = all(
             view.now - verified_at < UPLOAD_GRACE_SECONDS for verified_at in verification_times
         )
+        advice = view.hints.choose_wording(
+            view.hints.format_instruction(WriteKey.UPLOAD, "upload them", view.read_only),
+            advise_taking_backup(view, health).message,  # no command only uploads
+        )
         yield Finding(
             FindingCode.UPLOAD_MISSING,
             f"owed-{text.sanitize(store)}",
@@ -207,7 +211,7 @@ def check_missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[
             f"{text.format_count(len(backups), 'verified backup')}.",
             make_rows("Backups", _join_truncated([backup.stamp for backup in backups]))
             + make_rows("Note", "The next backup will also be uploaded there."),
-            make_manual_step(view.hints.format_instruction(WriteKey.UPLOAD, "upload them", view.read_only)),
+            make_manual_step(advice),
             text.sanitize(store),
         )
 

@@ -3,7 +3,9 @@
 import pytest
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.current_hints import use_hint_style
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.cluster.storage.backup_inventory import find_all_pending_uploads
 from etcdtui.procedures.states import Ending
 from tests.support.procedures.lost_access import JOBS, STORE, Incident
 
@@ -76,6 +78,16 @@ def test_advice_is_to_bring_the_store_back_before_the_upload(simulate, is_unatte
     incident.lose_store(f"store {STORE}", is_unattended=is_unattended)
     follow_advice(incident, "result")
     assert incident.taken == [NextStepKind.MANUAL, later]
+
+
+@CI
+def test_command_line_cures_a_failed_upload_with_a_new_backup(simulate):
+    incident = Incident(simulate, "backup")
+    incident.lose_store(f"store {STORE}", is_unattended=True)
+    with use_hint_style(()):
+        follow_advice(incident, "result")
+    assert incident.taken == [NextStepKind.MANUAL, NextStepKind.BACKUP]
+    assert not find_all_pending_uploads(incident.etcdtui.monitor.refresh_backup_listings(30))
 
 
 @ALL

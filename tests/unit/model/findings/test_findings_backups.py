@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdtui.cli.health.status_text import status_to_json
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.backups.manifest import Manifest
@@ -339,3 +340,8 @@ def test_good_backups_raise_no_warning():
     assert not [
         f for f in collect_findings(view, assess_cluster_health(view)) if f.severity is Severity.WARNING
     ]
+
+
+def test_command_line_cures_a_missing_upload_with_a_command():
+    view = replace(make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2)), hints=HintStyle(()))
+    assert get_single_finding(view, "owed-nexus").next_step.endswith("etcdtui backup")
