@@ -24,6 +24,7 @@ from etcdtui.model.planning.member_return import describe_member_problem
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.procedure import (
     Condition,
@@ -183,6 +184,7 @@ def _make_node_steps(turn: NodeTurn, command: UserCommand, decision: RollingDeci
             ),
             cancel_note=f"The command is stopped, but {name} may still reboot.",
             skippable=False,
+            changes=(StepChange(f"the command is run for {name}"),),
         )
         reboot_steps = [
             cover_gate(command_step),

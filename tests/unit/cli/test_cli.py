@@ -136,8 +136,8 @@ def test_default_kubeconfig_is_used_with_the_ssh_option_only_if_a_context_is_giv
 
 @pytest.mark.parametrize(
     ("command", "events"),
-    [("backup", True), ("prune", True), ("fetch", True), ("resume", True)]
-    + [(name, False) for name in ("backups", "verify", "maintenance", "rehearse", "restore", "status")],
+    [("backup", True), ("prune", True), ("fetch", True), ("resume", True), ("maintenance", True)]
+    + [(name, False) for name in ("backups", "verify", "rehearse", "restore", "status")],
 )
 def test_help_mentions_json_lines_only_for_commands_that_stream_events(command, events, capsys):
     assert run_cli(command, "--help") == 0

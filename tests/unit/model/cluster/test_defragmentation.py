@@ -188,7 +188,7 @@ def test_interrupted_plans_are_rebuilt_unchanged_from_the_journal(tmp_path):
         user = FakeUser()
         user.reactions.append((lambda event: True, lambda engine: engine.leave()))
         runner = FakeRunner()
-        runner.on("test", "-x")
+        runner.on("etcdtui-check")
         finished, _ = run_procedure(
             plan, journal, context=FakeEtcdctlContext(make_healthy_view(), runner), user=user
         )
