@@ -7,8 +7,10 @@ from unittest.mock import Mock
 import pytest
 
 from etcdtui import errors
-from etcdtui.cli import main, maintenance, options, procedure, replace, restore, session
+from etcdtui.cli import main, options, procedure, replace, restore, session
 from etcdtui.cli.backup import backups, fetch
+from etcdtui.cli.maintenance import command as maintenance
+from etcdtui.cli.maintenance import question, runs
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.sim.connections import SSH_ERRORS
@@ -25,8 +27,11 @@ COMMANDS = (
     "restore --dry-run",
     "restore --dry-run --quorum",
     "maintenance masternode1",
+    "maintenance masternode1 --prepare --wait 0 --yes",
+    "maintenance --all --exec true --yes",
 )
 STOCK_ADVICE = ("Wait until", "Check the connection", "Try again when")
+COMMAND_MODULES = (session, options, backups, fetch, maintenance, question, runs, procedure, replace, restore)
 
 
 @pytest.fixture
@@ -34,7 +39,7 @@ def run_command(monkeypatch, capsys):
     def run(etcdtui, command):
         opened = nullcontext((etcdtui.monitor, etcdtui.operations))
         # Some commands import these names only when they run.
-        for module in (session, options, backups, fetch, maintenance, procedure, replace, restore):
+        for module in COMMAND_MODULES:
             monkeypatch.setattr(module, "load_cluster_config", lambda _: Mock(stores=()), raising=False)
             monkeypatch.setattr(module, "open_cluster", lambda _: opened, raising=False)
         main.main(command.split())

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli import maintenance
+from etcdtui.cli.maintenance import question
 from etcdtui.lab.object_store import NODES, POOLS
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.platform import PoolFacts
@@ -190,11 +190,11 @@ def test_maintenance_command_prints_a_row_for_each_reason_and_a_code_for_each_bl
 ):
     cluster, etcdtui = simulate()
     start_node_deletion(cluster, NODE_2)
-    monkeypatch.setattr(maintenance, "open_cluster", lambda config: nullcontext((etcdtui.monitor, None)))
-    assert maintenance.check_maintenance(etcdtui.monitor.config, node=NODE_1, as_json=False) == 1
+    monkeypatch.setattr(question, "open_cluster", lambda config: nullcontext((etcdtui.monitor, None)))
+    assert question.check_maintenance(etcdtui.monitor.config, node=NODE_1, as_json=False) == 1
     _, headline, *rows = capsys.readouterr().out.splitlines()
     assert headline == f"Do not take {NODE_1} down:" and [row.split()[0] for row in rows] == list("✗→✗→▲→")
-    assert maintenance.check_maintenance(etcdtui.monitor.config, node=NODE_1, as_json=True) == 1
+    assert question.check_maintenance(etcdtui.monitor.config, node=NODE_1, as_json=True) == 1
     reasons = {
         (reason["weight"], reason["code"]) for reason in json.loads(capsys.readouterr().out)["reasons"]
     }

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli import maintenance
+from etcdtui.cli.maintenance import question
 from etcdtui.errors import TimedOut
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
@@ -229,7 +229,7 @@ def test_repair_waits_for_late_nodes_but_not_for_an_api_that_has_failed(simulate
 def test_maintenance_json_lists_what_was_not_read(simulate, monkeypatch, capsys):
     _, etcdtui = simulate()
     distort_views(etcdtui, lambda view: without_parts(view, ApiPart.POOLS))
-    monkeypatch.setattr(maintenance, "open_cluster", lambda config: nullcontext((etcdtui.monitor, None)))
-    assert maintenance.check_maintenance(etcdtui.monitor.config, node=NODE_2, as_json=True) == 1
+    monkeypatch.setattr(question, "open_cluster", lambda config: nullcontext((etcdtui.monitor, None)))
+    assert question.check_maintenance(etcdtui.monitor.config, node=NODE_2, as_json=True) == 1
     (unread,) = json.loads(capsys.readouterr().out)["not_read"]
     assert (unread["name"], unread["reason"]) == ("machine-config-pools", "not-answered-yet")
