@@ -121,7 +121,7 @@ class HostKeyUnknown(EtcdTuiError):
         address = host if port == 22 else f"{host}:{port}"
         super().__init__(
             f"{address} presented an SSH host key that is not in known_hosts: {key_type} {fingerprint}.",
-            "Compare the fingerprint with the host's own, then trust it in the dashboard.",
+            "Compare the fingerprint with the host's own, then run :trust in the dashboard.",
         )
         self.host, self.port, self.key_type, self.fingerprint = host, port, key_type, fingerprint
         self.line = line  # the line to add to known_hosts

@@ -5,13 +5,9 @@ from __future__ import annotations
 import argparse
 import math
 
-from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config, require_usable_kubeconfig
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.errors import ConfigError
-from etcdtui.guidance.current_hints import format_cli_command
-
-_EXAMPLE_COMMAND = 'ssh "core@$ETCDTUI_ADDRESS" sudo systemctl reboot'
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -28,7 +24,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         ),
         codes={
             0: "the node can be taken down, or the rest has succeeded",
-            1: "it must stay up, --yes was not given, or --all skipped a step",
+            1: "it must stay up, --yes was not given, or a store failed in --all",
             2: "--all, --await or --release was refused or did not finish",
             3: "its member is unknown",
         },
@@ -77,10 +73,7 @@ def _check_options(options: argparse.Namespace) -> None:
     if options.all == bool(options.node):
         raise ConfigError("Name either one NODE or --all.", "See: etcdtui maintenance --help")
     if options.all != bool((options.reboot_command or "").strip()):
-        example = format_cli_command("maintenance --all --exec", _EXAMPLE_COMMAND)
-        hint = Advice(
-            "To reboot the nodes by hand, press M in the dashboard. Otherwise, for example:", example
-        )
+        hint = "To reboot by hand, press M in the dashboard. For a command, see: etcdtui help maintenance"
         raise ConfigError("--all and --exec COMMAND need each other.", hint)
     if options.wait is not None and not (options.all or options.prepare or options.awaits):
         raise ConfigError("--wait needs --prepare, --await or --all.", "Without them, the command only asks.")

@@ -6,6 +6,7 @@ A terminal gets one short line per step, plus a line for the current step that i
 
 from __future__ import annotations
 
+import re
 import shlex
 from typing import TextIO
 
@@ -103,7 +104,7 @@ class RunPrinter:
         """Replace the text of a failure that was just printed with a reference to it."""
         last = self._last_step_event
         if self._brief and last and last.state is StepState.FAILED and last.message:
-            shortened = message.replace(last.message, "See the failure above.")
+            shortened = re.sub(rf"{re.escape(last.message)}\.?", "See the failure above.", message)
             *_, end = list_parts(message) or ("",)
             if isinstance(end, ShellCommand) and shortened.endswith(end):
                 return Advice(shortened.removesuffix(end).rstrip(), end)

@@ -103,6 +103,8 @@ def _run_init_command(options: argparse.Namespace) -> int:
             if options.timer or options.cronjob:
                 exit_code, text = _make_schedule(config, path, selection, options.cronjob)
                 output.write(text)
+                if text and options.timer:
+                    print_wrapped("The script is ready. To install it, save it and run: sudo sh FILE")
                 return exit_code
             _, results = _check_entry(config, selection)
             exit_code = choose_exit_code(results)

@@ -119,7 +119,7 @@ def build(procedure_id: str, cluster: str, decision: PrepareDecision) -> Procedu
         skippable=False,
         changes=(),
     )
-    move_steps = (replace(step, skippable=False) for step in steps.make_leadership_steps(turn))
+    move_steps = unattended.make_leadership_steps(turn, skippable=False)
     return Procedure(
         KIND,
         procedure_id,

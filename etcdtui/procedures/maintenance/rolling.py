@@ -192,7 +192,7 @@ def _make_node_steps(turn: NodeTurn, command: UserCommand, decision: RollingDeci
         ]
     else:
         reboot_steps = [*steps.make_manual_reboot_steps(turn)]
-    move_steps = (replace(step, skippable=not decision.command) for step in steps.make_leadership_steps(turn))
+    move_steps = unattended.make_leadership_steps(turn, skippable=not decision.command)
     return [replace(step, phase=f"Reboot {name}") for step in (check_step, *move_steps, *reboot_steps)]
 
 
@@ -229,7 +229,11 @@ def _conclude(
                 command.remove_files()
         return finished
     finished = replace(finished, code=finished.code or next((x.refusal for x in turns if x.refusal), None))
-    if not begun:
+    if not begun:  # A resume would repeat a mistyped command, perhaps after a corrected run.
+        if finished.ending is Ending.FAILED:
+            message = Advice(finished.message, "No node was rebooted. Remove the cause, and start again.")
+            code = finished.code or Refusal.UNSPECIFIED
+            return replace(finished, ending=Ending.REFUSED, code=code, message=message)
         return replace(finished, ending=Ending.CANCELLED) if finished.ending is Ending.STOPPED else finished
     is_back = context.get_step_history(begun[-1].format_key("back")).is_settled
     diagnosis = (

@@ -16,8 +16,9 @@ from etcdtui.model.planning.node_maintenance import MaintenanceVerdict, TakeDown
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.procedure import Check, Condition, Step, StepContext
-from etcdtui.procedures.maintenance import reservations
+from etcdtui.procedures.maintenance import reservations, steps
 from etcdtui.procedures.maintenance.decision import MaintenanceDecision, decide_reboot
+from etcdtui.procedures.maintenance.node_turn import NodeTurn
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.planning import PlanContext
 
@@ -60,6 +61,11 @@ def decide_unattended_reboot(
     return decide_reboot(view, row, move, context.cluster.get_layout, reserves=True)
 
 
+def make_leadership_steps(turn: NodeTurn, *, skippable: bool) -> list[Step]:
+    title = f"Move leadership if {turn.decision.name} leads"
+    return [replace(step, title=title, skippable=skippable) for step in steps.make_leadership_steps(turn)]
+
+
 def decide_backup(context: PlanContext, view: ClusterView) -> BackupDecision:
     """It is copied to the stores. Nothing is pruned before a maintenance."""
     cluster = context.cluster
@@ -81,12 +87,12 @@ def make_backup_steps(
     if decision is None:
         return (), ()
     backup = backup_plan.build(run_id, cluster, decision)
-    steps = (
+    kept_steps = (
         replace(step, phase=BACKUP_PHASE, skip_if=has_backup if step.key == "take" else _check_not_taken)
         for step in backup.steps
         if step.key not in _OMITTED_BACKUP_STEPS
     )
-    return tuple(steps), backup.conditions
+    return tuple(kept_steps), backup.conditions
 
 
 def _check_not_taken(context: StepContext) -> CheckResult:

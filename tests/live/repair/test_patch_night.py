@@ -46,7 +46,8 @@ def run_shell(lab, tmp_path):
         script = text.format(ports=ports, home=tmp_path, lab=lab.directory, python=sys.executable)
         (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / name).chmod(0o755)
-    environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "XDG_STATE_HOME": str(tmp_path)}
+    path, state = f"{tmp_path}:{os.environ['PATH']}", str(tmp_path / "state")
+    environment = {**os.environ, "PATH": path, "XDG_STATE_HOME": state}
 
     def run(script, exit_code=0):
         result = subprocess.run(

@@ -98,13 +98,13 @@ def test_member_that_crashes_after_its_reboot_stops_the_run_with_its_diagnosis(n
 
 def test_failed_command_leaves_nothing_in_the_way_of_a_corrected_one(night):
     _, etcdtui, commands = night
-    _, finished = run_unattended(etcdtui, "typo")
+    plan, finished = run_unattended(etcdtui, "typo")
     assert (finished.ending, finished.code, commands.started) == (
-        Ending.FAILED,
+        Ending.REFUSED,
         Refusal.NOT_REBOOTED,
         [NODE_2],
     )
-    assert "exited with code 127" in finished.message
+    assert "exited with code 127" in finished.message and not etcdtui.operations.can_resume(plan.id)
     assert run_unattended(etcdtui, "reboot")[1].ending is Ending.DONE
 
 
