@@ -185,9 +185,7 @@ def test_maintenance_is_refused_exactly_if_the_table_has_a_blocker(simulate, sta
 
 
 @pytest.mark.tier("quick")
-def test_maintenance_command_prints_a_row_for_each_reason_and_a_code_for_each_blocker(
-    simulate, monkeypatch, capsys
-):
+def test_maintenance_command_prints_a_row_and_a_code_for_each_reason(simulate, monkeypatch, capsys):
     cluster, etcdtui = simulate()
     start_node_deletion(cluster, NODE_2)
     monkeypatch.setattr(question, "open_cluster", lambda config: nullcontext((etcdtui.monitor, None)))
@@ -198,7 +196,13 @@ def test_maintenance_command_prints_a_row_for_each_reason_and_a_code_for_each_bl
     reasons = {
         (reason["weight"], reason["code"]) for reason in json.loads(capsys.readouterr().out)["reasons"]
     }
-    assert reasons == {("no", "update-running"), ("no", "no-backup"), ("warning", None), ("ok", None)}
+    assert reasons == {
+        ("no", "update-running"),
+        ("no", "no-backup"),
+        ("warning", "member-leads"),
+        ("warning", "member-unhealthy"),
+        ("ok", "passed"),
+    }
 
 
 @pytest.mark.parametrize(("later_parts", "count"), [((), 3), ((ApiPart.NODES,), 1)])
