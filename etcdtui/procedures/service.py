@@ -166,7 +166,7 @@ class Operations(RestoreOperations):
     def _expect_cluster_until_finished(
         self, cluster_id: str, emit: Callable[[Event], None]
     ) -> Callable[[Event], None]:
-        from etcdtui.procedures.engine.events import Finished
+        from etcdtui.procedures.engine.finished import Finished
 
         identity = self._cluster.get_api_router().identity
         identity.expect_cluster(cluster_id)

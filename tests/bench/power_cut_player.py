@@ -16,7 +16,8 @@ from unittest import mock
 from etcdtui.cli import drill as drill_command
 from etcdtui.config.user import get_state_directory
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.states import StepState, UserChoice

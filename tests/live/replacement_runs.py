@@ -18,7 +18,8 @@ from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.operator_activity import LEASE_PATH
 from etcdtui.openshift.operators import parse_rollout
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal

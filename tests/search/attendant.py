@@ -6,7 +6,8 @@ from collections import Counter
 from dataclasses import replace
 from functools import partial
 
-from etcdtui.procedures.engine.events import Finished, Notice, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Notice, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, ManualTask
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.search import by_hand, statements

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest

@@ -14,7 +14,8 @@ from etcdtui.config import clusters
 from etcdtui.errors import NotAllowed
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest

@@ -16,7 +16,7 @@ from etcdtui import ui
 from etcdtui.cli.dashboard import report_unfinished_run
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.doctor.results import Checkup
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerOptions, ServerRequired
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, UserChoice

@@ -11,7 +11,8 @@ import pytest
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.abandoning import AbandonedWork
-from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.states import Ending, StepState, UserChoice

@@ -6,7 +6,8 @@ import pytest
 
 from etcdtui.errors import NeedsFetch
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
-from etcdtui.procedures.engine.events import Finished, StepChanged
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.recover.plan import RecoverRequest

@@ -15,7 +15,7 @@ from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.model.cluster.storage.key_hashes import HashResponse, compare_key_hashes
 from etcdtui.procedures import registry
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.interruptions import UnclearRun
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import JournalError

@@ -16,7 +16,7 @@ from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.journal.reader import JournalEntry, OperatorProcess, RunRecord
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import Transfers

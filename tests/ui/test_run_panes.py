@@ -8,7 +8,8 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.procedures.engine.events import Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask

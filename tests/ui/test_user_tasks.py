@@ -8,7 +8,8 @@ from unittest.mock import Mock
 from etcdtui.advice_text import attach_command, list_commands
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.procedures.engine.events import Finished, StepChanged
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Gate, Goal, ManualCommand, ManualTask, Step
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask, build_task_facts, read_tasks
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice

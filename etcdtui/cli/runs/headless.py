@@ -30,7 +30,8 @@ from etcdtui.cli.terminal_output import is_terminal, print_line, print_wrapped
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.step_text import commands_to_json, list_step_details
-from etcdtui.procedures.engine.events import Event, Finished, Notice, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Notice, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind

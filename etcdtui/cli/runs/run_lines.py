@@ -20,7 +20,8 @@ from etcdtui.cli.terminal_output import (
     truncate_to_terminal,
 )
 from etcdtui.model.planning.outage import Outage, describe_outage
-from etcdtui.procedures.engine.events import Event, Finished, Notice, Output, Progress, StepChanged
+from etcdtui.procedures.engine.events import Event, Notice, Output, Progress, StepChanged
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure, Step

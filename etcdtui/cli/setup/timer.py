@@ -58,7 +58,7 @@ def explain_unusable_login(config: ClusterConfig, view: ClusterView) -> str:
     if not any(host.link.read_at and not host.link.problem for host in view.hosts):
         reason = "no host can be reached without ssh-agent. Fix any failed check above"
     elif config.kubeconfig is not None and uses_session_token(config.kubeconfig, config.context):
-        reason = "SSH does not work without ssh-agent, and the token of oc login expires. Use --cronjob"
+        reason = "SSH does not work without ssh-agent, and your login token expires. Use --cronjob"
     else:
         return ""
     return (

@@ -21,8 +21,9 @@ from etcdtui.procedures.engine.api_writes import run_api_writes
 from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, has_only_paused
 from etcdtui.procedures.engine.effects import Effect
-from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
+from etcdtui.procedures.engine.events import Event, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.finished_runs import keep_finished_run
 from etcdtui.procedures.engine.gates import confirm_gate
 from etcdtui.procedures.engine.history import StepHistory, build_history

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.model.cluster.storage.database_usage import SpaceUsage
     from etcdtui.model.cluster.unread_sources import UnreadSource
-    from etcdtui.procedures.engine.events import Finished
+    from etcdtui.procedures.engine.finished import Finished
 
 
 class KubernetesApi(Protocol):
@@ -724,10 +724,8 @@ class Procedure:
         return self.watch.describe(history) if self.watch else ""
 
 
-NEXT_STEPS_FACT: Final = "next"
-"""A fact of a procedure's last step: the texts of the remaining tasks. See ``build_task_facts``."""
 BACKUP_IS_NEXT_FACT: Final = "backup_is_next"
-"""A fact of the same step: the first of those is to take a backup."""
+"""A fact of a procedure's last step: the first remaining task is to take a backup."""
 
 INCOMPLETE_FACT: Final = "left"
 """A fact of a procedure's last step: a clause about what turned out to be incomplete, or "" for nothing."""

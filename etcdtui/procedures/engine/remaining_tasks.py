@@ -13,8 +13,8 @@ from typing import Any, Final
 
 from etcdtui.advice_text import Advice, ShellCommand, list_parts
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT
 
+NEXT_STEPS_FACT: Final = "next"  # only their texts
 TASKS_FACT: Final = "tasks"
 
 

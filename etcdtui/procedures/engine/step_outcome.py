@@ -7,7 +7,8 @@ from typing import Any, ClassVar, NoReturn
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.procedures.engine.events import Finished, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Failure, HostJob, Step
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.states import Ending, StepState, UserChoice

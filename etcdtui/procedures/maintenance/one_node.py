@@ -22,7 +22,7 @@ from etcdtui.model.planning.member_return import check_member_recovered
 from etcdtui.model.planning.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
 from etcdtui.model.planning.outage import Outage
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Condition, LabelledLines, Procedure, Step, StepContext
 from etcdtui.procedures.maintenance import reservations, steps
 from etcdtui.procedures.maintenance.decision import MaintenanceDecision, decide_reboot, require_member

@@ -17,7 +17,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.planning.node_maintenance import check_take_down
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import LISTING_TIMEOUT
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
     Condition,

@@ -25,7 +25,7 @@ from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import (
     Condition,
     Gate,

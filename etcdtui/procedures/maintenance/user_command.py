@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, encode_as_text
 from etcdtui.child_processes.detached import DetachedCommand
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import Cancelled, NotAllowed
@@ -70,7 +70,7 @@ class UserCommand:
             return msgspec.json.decode(path.read_bytes(), type=_Attempt) if path.exists() else None
 
     def _write_attempt(self, attempt: _Attempt) -> None:
-        write_file_atomically(self._get_path(".json"), msgspec.json.encode(attempt))
+        write_file_atomically(self._get_path(".json"), msgspec.json.encode(attempt, enc_hook=encode_as_text))
 
     def remove_files(self) -> None:
         self._get_path(".json").unlink(missing_ok=True)

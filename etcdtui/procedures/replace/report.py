@@ -14,15 +14,8 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member
-from etcdtui.procedures.engine.procedure import (
-    BACKUP_IS_NEXT_FACT,
-    NEXT_STEPS_FACT,
-    LocalWork,
-    Reporter,
-    Step,
-    StepContext,
-)
-from etcdtui.procedures.engine.remaining_tasks import RemainingTask
+from etcdtui.procedures.engine.procedure import BACKUP_IS_NEXT_FACT, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.remaining_tasks import NEXT_STEPS_FACT, RemainingTask
 from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
 from etcdtui.procedures.replace.decision import ReplaceDecision

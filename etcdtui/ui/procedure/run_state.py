@@ -9,15 +9,8 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from etcdtui.advice_text import change_sentences
-from etcdtui.procedures.engine.events import (
-    Event,
-    Finished,
-    Notice,
-    Output,
-    Progress,
-    StepChanged,
-    UserAnswer,
-)
+from etcdtui.procedures.engine.events import Event, Notice, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Procedure, Step
 from etcdtui.procedures.run_outcome import RunEnd

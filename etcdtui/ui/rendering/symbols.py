@@ -18,7 +18,7 @@ from etcdtui.ui.rendering.styled_text import Role
 
 if TYPE_CHECKING:
     from etcdtui.model.assessment.assessment import Assessment
-    from etcdtui.procedures.engine.events import Finished
+    from etcdtui.procedures.engine.finished import Finished
 
 LEVEL_SYMBOLS = {
     HealthLevel.HEALTHY: ("●", Role.GOOD),

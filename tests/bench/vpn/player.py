@@ -14,7 +14,8 @@ from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.transfer_times import add_transfer_times
-from etcdtui.procedures.engine.events import Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import StepState, UserChoice

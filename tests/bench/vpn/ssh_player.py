@@ -16,7 +16,8 @@ from etcdtui.errors import NotAllowed
 from etcdtui.lab.control import send_action
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.service import Operations

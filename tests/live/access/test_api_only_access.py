@@ -27,7 +27,8 @@ from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.engine.events import Event, Finished
+from etcdtui.procedures.engine.events import Event
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from etcdtui.remote.host_download import HostFileSpec, download_from_host

@@ -11,7 +11,8 @@ import pytest
 from etcdtui.lab.api import audit
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.engine.events import Event, Finished
+from etcdtui.procedures.engine.events import Event
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.lab_monitor import monitor_lab

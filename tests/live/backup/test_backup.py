@@ -18,7 +18,8 @@ from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume

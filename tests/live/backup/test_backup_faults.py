@@ -24,7 +24,8 @@ from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
 from etcdtui.procedures.backup import backup_plan, manifests, upload_plan, verify_on_host
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.engine.events import Event, Finished, Progress
+from etcdtui.procedures.engine.events import Event, Progress
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.run_text import format_run_summary
 from etcdtui.procedures.states import Ending, StepState, UserChoice

@@ -16,7 +16,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.planning.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
 from etcdtui.procedures.backup.manifests import encode_manifest
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.maintenance.one_node import MaintenanceRequest

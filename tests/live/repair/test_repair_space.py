@@ -12,7 +12,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.etcd_versions import find_defrag_defect
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.planning.defragmentation import get_database_size
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest

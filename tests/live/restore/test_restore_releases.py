@@ -9,7 +9,7 @@ import pytest
 
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume

@@ -10,7 +10,8 @@ from queue import SimpleQueue
 
 from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest

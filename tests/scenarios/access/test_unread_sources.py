@@ -24,7 +24,8 @@ from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
 from etcdtui.procedures.backup.downloads.fetch_plan import find_backup_by_stamp
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
-from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, WARNING_FACT
+from etcdtui.procedures.engine.procedure import WARNING_FACT
+from etcdtui.procedures.engine.remaining_tasks import NEXT_STEPS_FACT
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.plan_lines import format_plan_lines
 from etcdtui.procedures.restore.selection import find_backup

@@ -25,7 +25,8 @@ from etcdtui.openshift.operators import (
     get_redeployment_reason,
     list_node_secret_names,
 )
-from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, NEXT_STEPS_FACT, TEMPORARY_REFUSAL_FACT
+from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, TEMPORARY_REFUSAL_FACT
+from etcdtui.procedures.engine.remaining_tasks import NEXT_STEPS_FACT
 from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import (
     AWAITING_LEASE_MESSAGE,

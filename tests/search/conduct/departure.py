@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.lock import LOCK_REFRESH_INTERVAL
-from etcdtui.procedures.engine.events import Finished, StepChanged
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import ManualTask
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from tests.search.attendant import Attendant

@@ -24,7 +24,8 @@ from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.downloads import download, download_plan
 from etcdtui.procedures.backup.rehearsal import RehearsalResult, _save_result
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.events import Finished, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume

@@ -10,7 +10,7 @@ import pytest
 
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.directory import DirectorySettings, DirectoryStore
 from etcdtui.stores.factory import Encryption, StoreConfig, _make_encryptor

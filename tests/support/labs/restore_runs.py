@@ -12,7 +12,8 @@ from etcdtui.openshift.host.host_output import parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import plan

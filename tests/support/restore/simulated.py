@@ -9,7 +9,8 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from etcdtui.procedures.engine.events import Finished, StepChanged
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import StepState

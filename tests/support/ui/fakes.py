@@ -32,7 +32,8 @@ from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.abandoning import AbandonedWork
-from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Gate, HostCommand, HostJob, Procedure, Step
 from etcdtui.procedures.gather.gather import SavedArchive
 from etcdtui.procedures.interruptions import UnclearRun

@@ -23,7 +23,8 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings import all_rules
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.procedures.engine.events import Finished, StepChanged
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.states import Ending, StepState
 from tests.support.backups.local_backups import write_local_copy
 from tests.support.clusters.run_starter import FakeTerminal

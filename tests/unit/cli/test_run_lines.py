@@ -9,7 +9,8 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.cli.runs.run_lines import RunPrinter
-from etcdtui.procedures.engine.events import Finished, Output, Progress, StepChanged
+from etcdtui.procedures.engine.events import Output, Progress, StepChanged
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.states import Ending, GateKind, StepState
 from tests.support.procedures.fakes import make_check_step, make_job_step, make_procedure

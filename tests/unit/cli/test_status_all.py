@@ -34,6 +34,7 @@ def collect(config, timeout, on_warning):
         os.kill(os.getpid(), signal.SIGKILL)
     return make_healthy_view(name=config.name)
 
+signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job inherits that it is ignored
 fleet.collect_live_view, fleet._SHARED_MODULES, fleet.CLUSTER_TIMEOUT = collect, (), float(sys.argv[1])
 sys.exit(main(["status", "--all", *sys.argv[2:]]))
 """

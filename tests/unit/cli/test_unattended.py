@@ -23,7 +23,8 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.local_files import TransferProgress
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.events import Event, Finished
+from etcdtui.procedures.engine.events import Event
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Reporter, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind

@@ -24,7 +24,7 @@ from etcdtui.openshift.host.lock_state import format_state_mark
 from etcdtui.parallel import Failure, Outcome, Value, call_for_each
 from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, is_preparation, list_nodes_kept_off
 from etcdtui.procedures.engine.effects import Effect
-from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.jobs.unfinished_jobs import describe_known_running_job, list_unfinished_jobs
 from etcdtui.procedures.engine.locking.attempt import LockAttempt, judge_attempt

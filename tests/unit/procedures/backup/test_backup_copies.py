@@ -37,7 +37,8 @@ from etcdtui.procedures.backup.downloads import download
 from etcdtui.procedures.backup.downloads.download import _estimate_time_taken, verify_local_backup
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.backup.verified_copies import describe_copy_locations
-from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.procedure import LocalWork, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, UserChoice

@@ -23,7 +23,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.downloads import fetch_plan
-from etcdtui.procedures.engine.events import Finished, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, UserChoice

@@ -15,16 +15,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.jobs.job_follower import NO_STATUS
-from etcdtui.procedures.engine.procedure import (
-    NEXT_STEPS_FACT,
-    Failure,
-    Gate,
-    Goal,
-    LocalWork,
-    ManualTask,
-    Step,
-    StepContext,
-)
+from etcdtui.procedures.engine.procedure import Failure, Gate, Goal, LocalWork, ManualTask, Step, StepContext
+from etcdtui.procedures.engine.remaining_tasks import NEXT_STEPS_FACT
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote.background_jobs import JobState

@@ -12,7 +12,8 @@ from hypothesis import strategies as st
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.jobs.job_follower import is_job_of_run, make_job
 from etcdtui.procedures.engine.procedure import Goal, Procedure
 from etcdtui.procedures.journal.writer import Journal

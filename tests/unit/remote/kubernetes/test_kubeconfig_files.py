@@ -294,6 +294,7 @@ def test_concurrent_loads_both_read_the_complete_ca_certificate(api_server, auth
             contents.append(ca_file.read())
         api.close()
 
+    monkeypatch.setattr("etcdtui.remote.kubernetes.kubeconfig_loader._OWN_DESCRIPTORS", "")  # as on macOS
     monkeypatch.setattr(kube_config, "open", open_slowly, raising=False)
     monkeypatch.setattr(kube_config, "_temp_files", {})
     first = threading.Thread(target=load)

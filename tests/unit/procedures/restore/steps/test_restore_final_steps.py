@@ -15,8 +15,8 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts, PodFacts
 from etcdtui.model.planning.risks import AcceptableRisk
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.engine.remaining_tasks import read_tasks
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.remaining_tasks import NEXT_STEPS_FACT, read_tasks
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import report
 from etcdtui.procedures.restore.steps.checks import check_etcd, check_keys, final_checks, stale_watches
