@@ -44,7 +44,9 @@ def find_refusals(plan, make_situation, fault):
         fault(situation)
         step, context = situation.step, situation.open_context()
         shortcuts = () if fault in REACH_THE_GOAL else filter(None, (step.skip_if, step.already_done))
-        if any(evaluate_check(check, context).allowed for check in shortcuts):
+        # Checkpoints share this machine's files, where the recorded run has left its backup by now.
+        is_backup_due = plan.kind in ("prepare", "rolling") and step.key == "take"
+        if not is_backup_due and any(evaluate_check(check, context).allowed for check in shortcuts):
             return {}
         return evaluate_step_checks(plan, step, context)
 
