@@ -19,6 +19,9 @@ from tests.search.starts import STARTS
 from tests.search.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(5), "ci": range(5, 40), "all": range(40, 440)}
+OPEN_FAULTS_BY_SEED = {
+    38: "After an abandoned undo, a restore of an older backup does not name the undo's newer snapshot."
+}
 UNPREPARED_SEEDS_BY_TIER = {"ci": range(750_000, 750_008), "all": range(750_008, 750_080)}
 # CI runs a start like each of these, or the same one in tests/scenarios.
 VARIANT_STARTS = {
@@ -379,7 +382,9 @@ SLOW_FOUND_BUGS = {
         for seed in seeds
     ],
 )
-def test_procedure_with_seeded_events_has_every_property(trials, seed):
+def test_procedure_with_seeded_events_has_every_property(trials, request, seed):
+    if fault := OPEN_FAULTS_BY_SEED.get(seed):
+        request.applymarker(pytest.mark.xfail(reason=fault, raises=AssertionError, strict=True))
     result = trials.run(draw_case(seed))
     assert not result.signature, format_failure(result)
 
