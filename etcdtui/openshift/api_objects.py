@@ -68,6 +68,7 @@ def parse_etcd_operator(etcd: Any) -> EtcdOperatorFacts:
         replicas=parse_replicas(etcd),
         unready_nodes=operator_quotes.parse_unready_nodes(conditions),
         failed_installer=_find_failed_installer(etcd, latest),
+        redeployment_reason=text_at(etcd, "spec", "forceRedeploymentReason"),
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from etcdtui.errors import NotFound
 from etcdtui.model.cluster.api_needs import ApiNeeds
@@ -18,6 +18,15 @@ from etcdtui.openshift.node_lists import GetList, NodeList, fetch_nodes
 
 Get = Callable[[str], Any]
 PartReadings = Mapping[ApiPart, Reading[Any]]
+
+
+class _Revision(NamedTuple):
+    """What the etcd operator has built a revision from. None if the cluster does not record it."""
+
+    number: int = 0
+    voters: frozenset[int] | None = None
+    redeployment_reason: str | None = ""
+
 
 # The voters are those of the revision that the operator names, so they are read after its status.
 READ_SEQUENCES: tuple[tuple[ApiPart, ...], ...] = tuple(
@@ -68,7 +77,8 @@ def read_part(
 
             return list_pending_kubelet_requests(get_list, needs)
         case ApiPart.REVISION_VOTERS:
-            return _read_revision_voters(get, readings[ApiPart.ETCD_OPERATOR].value)
+            known = readings.get(part, Reading()).value or _Revision()
+            return _read_latest_revision(get, readings[ApiPart.ETCD_OPERATOR].value, known)
         case ApiPart.ENDPOINTS:
             return _get_if_present(get, operator_activity.ENDPOINTS_PATH, operator_activity.parse_addresses)
         case ApiPart.LEASE_RENEWED:
@@ -93,13 +103,15 @@ def _list_if_supported(get_list: GetList, path: str, query: Sequence[tuple[str, 
         return ()
 
 
-def _read_revision_voters(get: Get, operator: EtcdOperatorFacts | None) -> tuple[int, frozenset[int] | None]:
-    """Return the operator's latest revision and its voters, which older releases do not record."""
-    revision = operator.latest_revision if operator else 0
-    if not revision:
-        return 0, None
-    path = operator_activity.build_endpoints_path(revision)
-    return revision, _get_if_present(get, path, operator_activity.parse_voters)
+def _read_latest_revision(get: Get, operator: EtcdOperatorFacts | None, known: _Revision) -> _Revision:
+    if not operator or not (number := operator.latest_revision):
+        return _Revision(redeployment_reason=None)
+    path = operator_activity.build_endpoints_path(number)
+    voters, reason = _get_if_present(get, path, operator_activity.parse_voters), known.redeployment_reason
+    if reason != operator.redeployment_reason:  # it is stored beside the whole manifest, so read it rarely
+        path = operator_activity.build_pod_path(number)
+        reason = _get_if_present(get, path, operator_activity.parse_redeployment_reason)
+    return _Revision(number, voters, reason)
 
 
 def combine_parts(readings: PartReadings, now: float, *, authenticated: bool = True) -> PlatformFacts:
@@ -114,13 +126,18 @@ def combine_parts(readings: PartReadings, now: float, *, authenticated: bool = T
         parts[ApiPart.NODES] = api_objects.mark_deleted_nodes(nodes, machines)
     if machines:
         parts[ApiPart.MACHINES] = api_objects.describe_machines(machines, get_seen(nodes, ()))
-    if not isinstance(parts[ApiPart.REVISION_VOTERS], Unknown):
-        _, parts[ApiPart.REVISION_VOTERS] = parts[ApiPart.REVISION_VOTERS]
+    is_redeployment_pending = False
+    if isinstance(revision := parts[ApiPart.REVISION_VOTERS], _Revision):
+        parts[ApiPart.REVISION_VOTERS] = revision.voters
+        if revision.redeployment_reason is not None:
+            wanted_reason = parts[ApiPart.ETCD_OPERATOR].redeployment_reason
+            is_redeployment_pending = revision.redeployment_reason != wanted_reason
     requests = get_seen(parts[ApiPart.CSR_NODES], None)
     facts = PlatformFacts.from_parts(
         parts,
         other_nodes=other_nodes,
         searched_nodes=searched_nodes,
+        is_redeployment_pending=is_redeployment_pending,
         authenticated=authenticated,
         readings=readings,
     )
@@ -139,7 +156,7 @@ def _get_latest_voters(readings: PartReadings) -> Reading[Any]:
     """The voters of an earlier revision say nothing about the latest one."""
     operator, voters = readings[ApiPart.ETCD_OPERATOR], readings[ApiPart.REVISION_VOTERS]
     latest_revision = operator.value.latest_revision if operator.value else 0
-    if voters.value is not None and voters.value[0] != latest_revision:
+    if voters.value is not None and voters.value.number != latest_revision:
         voters = Reading(problem=voters.problem, failing_since=voters.failing_since)
     return replace(voters, problem=operator.problem or voters.problem)
 

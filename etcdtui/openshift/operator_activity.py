@@ -31,6 +31,15 @@ def build_revision_path(revision: int) -> str:
     return f"{_CONFIG_MAPS_PATH}/revision-status-{revision}"
 
 
+def build_pod_path(revision: int) -> str:
+    """Return the API path of the ConfigMap with a revision's manifest and reason for a redeployment."""
+    return f"{_CONFIG_MAPS_PATH}/etcd-pod-{revision}"
+
+
+def parse_redeployment_reason(pod_config_map: Mapping[str, Any]) -> str:
+    return text_at(pod_config_map, "data", "forceRedeploymentReason")
+
+
 def parse_lease_renewal_time(lease: Mapping[str, Any]) -> float | None:
     """Return when the lease was last renewed, in epoch seconds by the operator's clock."""
     return parse_timestamp(text_at(lease, "spec", "renewTime"))

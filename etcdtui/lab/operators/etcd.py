@@ -221,6 +221,7 @@ class EtcdOperator:
         """Write the ConfigMaps of the latest revision."""
         for name, data in (
             ("etcd-endpoints", status.inputs["voters"]),
+            ("etcd-pod", {"forceRedeploymentReason": status.inputs["reason"]}),
             ("revision-status", {"revision": str(status.latest)}),
         ):
             apply_fields(self._objects, CONFIG_MAPS, f"{name}-{status.latest}", NAMESPACE, data=data)

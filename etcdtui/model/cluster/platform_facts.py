@@ -65,6 +65,7 @@ class EtcdOperatorFacts(OperatorReport):
     replicas: int = 0  # control plane nodes at installation; 0 if the resource does not say
     failed_installer: FailedInstaller | None = None
     has_other_overrides: bool | Unknown = False  # unsupported ones, besides that of the quorum guard
+    redeployment_reason: str = ""  # a new one forces a rollout
 
     def find_condition(self, kind: str) -> OperatorCondition | None:
         return next((condition for condition in self.conditions if condition.type == kind), None)
@@ -118,6 +119,7 @@ class PlatformFacts:
     topology: str | Unknown | None  # such as HighlyAvailable, DualReplica or External
     machine_set: MachineSetFacts | Unknown | None = None  # None also if it is inactive
     endpoints: tuple[str, ...] | Unknown | None = None  # the addresses at which the operator looks for etcd
+    is_redeployment_pending: bool = False  # one is seen to be forced, and to have no revision yet
     authenticated: bool = True  # the server's TLS certificate was verified
     # When each part was last read, and its problem since. A part without an entry is as old as the whole.
     readings: Mapping[ApiPart, Reading[Any]] = field(default_factory=dict, compare=False, repr=False)

@@ -37,6 +37,7 @@ from etcdtui.text import format_duration
 
 STAY_HEALTHY_SECONDS = 5.0  # for which a returned member must stay healthy
 MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = 1.0, 20.0
+PROBE_INTERVAL = 10.0  # seconds between probes while the user may reboot a node
 BOOT_ID_FACT = "boot_id"
 _LASTING_REFUSALS = frozenset(
     {
@@ -76,6 +77,7 @@ class NodeTurn:
     down_since: float | None = field(default=None, init=False)
     healthy_since: float | None = field(default=None, init=False)  # without an interruption
     outage_seconds: float | None = field(default=None, init=False)
+    _probed_view: ClusterView | None = field(default=None, init=False)
 
     def format_key(self, name: str) -> str:
         return f"{name} {self.decision.name}" if self.is_rolling else name
@@ -185,7 +187,9 @@ class NodeTurn:
 
     def _check_yes_still_holds(self, context: StepContext, message: str) -> CheckResult:
         """Return ``message`` as the reason to wait, unless the user must no longer reboot the node."""
-        view = context.view()
+        if self._probed_view is None or not 0 <= context.now() - self._probed_view.now < PROBE_INTERVAL:
+            self._probed_view = observe_for_take_down(context)
+        view = replace(context.view(), probes=self._probed_view.probes)
         verdict = check_take_down(view, self.decision.member)
         if not verdict.allowed:
             return CheckResult(False, verdict.message, {TASK_WITHDRAWN_FACT: True})

@@ -1,10 +1,14 @@
 """A rolling run reboots each node once, the leader last, and stops at a node that does not return."""
 
+from unittest import mock
+
 import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.lab.object_store import NODES
+from etcdtui.lab.object_store import ETCDS, NODES
+from etcdtui.openshift.operators import build_redeployment_patch
+from etcdtui.procedures.engine.events import Progress
 from etcdtui.procedures.maintenance.prepare import PrepareRequest
 from etcdtui.procedures.maintenance.rolling import RollingRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
@@ -206,6 +210,38 @@ def test_checklist_takes_a_restart_of_etcd_for_no_reboot_and_notices_a_short_one
         user.at(f"down {name}", StepState.WAITING, lambda name=name: blink(cluster.hosts[name]))
     etcdtui.complete(etcdtui.plan(RollingRequest()), user)
     assert (commands.started, commands.rebooted) == ([], ORDER)
+
+
+def force_redeployment(cluster):
+    cluster.store.patch(ETCDS, "cluster", build_redeployment_patch("by somebody else"))
+
+
+def crash_other_api_servers(cluster):
+    for name in (NODE_1, NODE_3):
+        cluster.hosts[name].api_fault = "crash"
+
+
+@pytest.mark.parametrize("endanger", [force_redeployment, crash_other_api_servers])
+def test_checklist_takes_its_request_back_when_the_answer_changes(night, endanger):
+    cluster, etcdtui, _ = night
+    user = User().at(f"down {NODE_2}", StepState.WAITING, lambda: endanger(cluster))
+    user.when(
+        lambda event: isinstance(event, Progress) and f"Do not take {NODE_2} down" in event.awaiting,
+        lambda: user.run.leave(),
+    )
+    started_at = cluster.now
+    etcdtui.run(etcdtui.plan(RollingRequest()), user)
+    assert cluster.now - started_at < 90
+
+
+def test_forced_redeployment_is_refused_before_its_operator_reports_it(night):
+    cluster, etcdtui, _ = night
+    with mock.patch.object(cluster.operators, "step"):
+        force_redeployment(cluster)
+        with pytest.raises(NotAllowed, match="an etcd rollout is pending"):
+            etcdtui.plan(RollingRequest("reboot", wait_seconds=0))
+    cluster.advance(1200)
+    assert run_unattended(etcdtui, "reboot")[1].ending is Ending.DONE
 
 
 def test_checklist_that_is_stopped_before_any_reboot_leaves_no_open_run_and_no_reservation(night):

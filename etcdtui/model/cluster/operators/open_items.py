@@ -106,6 +106,8 @@ def is_rollout_due(view: ClusterView) -> bool | Unknown:
     voters = get_seen(facts.revision_voters, None)
     if facts.seen_etcd_operator.nodes_behind or is_revision_pending(view, voters):
         return True
+    if facts.is_redeployment_pending and not isinstance(facts.revision_voters, Unknown):
+        return True
     sources: list[object] = [facts.etcd_operator, facts.revision_voters]
     if voters is not None:
         sources += [
