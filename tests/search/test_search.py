@@ -19,9 +19,6 @@ from tests.search.starts import STARTS
 from tests.search.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(5), "ci": range(5, 40), "all": range(40, 440)}
-OPEN_FAULTS_BY_SEED = {
-    38: "After an abandoned undo, a restore of an older backup does not name the undo's newer snapshot."
-}
 UNPREPARED_SEEDS_BY_TIER = {"ci": range(750_000, 750_008), "all": range(750_008, 750_080)}
 # CI runs a start like each of these, or the same one in tests/scenarios.
 VARIANT_STARTS = {
@@ -36,6 +33,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "snapshot of an abandoned undo": "undo-finished,4.16,3,ssh,resume,38,lagging,learner,hosts-return,"
+    "fault-removed:2:540:question:paused:0,members-return:0:149:question:left:0,"
+    "fault-stopped:2:300:command:paused:20,fault-chrony:1:706:command:running:0",
     "fourth voter that joined days ago": "replace-half-api,4.16,3,ssh,undo,9920541,login=none,saved=none,"
     "faults=lasting,leaves=declines,at=46,hours=72,returns=colleague",
     "undo that is declined after its preparation": "undo-half-done,4.19,3,ssh,resume,9900272,"
@@ -382,9 +382,7 @@ SLOW_FOUND_BUGS = {
         for seed in seeds
     ],
 )
-def test_procedure_with_seeded_events_has_every_property(trials, request, seed):
-    if fault := OPEN_FAULTS_BY_SEED.get(seed):
-        request.applymarker(pytest.mark.xfail(reason=fault, raises=AssertionError, strict=True))
+def test_procedure_with_seeded_events_has_every_property(trials, seed):
     result = trials.run(draw_case(seed))
     assert not result.signature, format_failure(result)
 

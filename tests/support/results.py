@@ -45,10 +45,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
     path = config.getoption("record_results")
     if path is None or hasattr(config, "workerinput"):  # a worker of xdist knows only its own share
         return
-    # An expected failure counts as skipped, so that each run of CI names it.
     results = {
-        name: sorted(report.nodeid for key in keys for report in terminalreporter.stats.get(key, ()))
-        for name, keys in (("passed", ["passed"]), ("skipped", ["skipped", "xfailed"]))
+        outcome: sorted(report.nodeid for report in terminalreporter.stats.get(outcome, ()))
+        for outcome in ("passed", "skipped")
     }
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps(results, indent=0))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
@@ -20,6 +21,7 @@ PRE_RESTORE_PREFIX: Final = "before-restore-"
 PRE_UPDATE_PREFIX: Final = "upgrade-backup-"
 """The name prefix of the directory in which OpenShift saves a backup before an update."""
 
+_RESTORE_DIRECTORY_PATTERN = re.compile(r"(?:/restore|-survivor|-undo)-(?P<stamp>\d{8}-\d{6})\Z")
 _COMPRESSED_PATTERN = re.compile(r"\.db\.(?:gz|zip|zst|xz|bz2)\Z")
 _FILE_NAME_PATTERN = re.compile(
     r"^(?P<kind>snapshot|static_kuberesources)_(?P<stamp>\d{4}-\d\d-\d\d_\d{6})"
@@ -76,6 +78,19 @@ class BackupSet:
     def taken_at(self) -> float | None:
         """Time of the backup in epoch seconds."""
         return self.backup_time.timestamp if self.backup_time else None
+
+    @property
+    def prepared_at(self) -> float | None:
+        """When a restore or an undo wrote these files for its own use, or None for any other files."""
+        match = _RESTORE_DIRECTORY_PATTERN.search(self.directory)
+        if match is None:
+            return None
+        if match[0].startswith("/restore"):  # on a host, where the name may be in a colleague's time zone
+            return self.last_modified - self.clock.seconds_ahead
+        try:
+            return time.mktime(time.strptime(match["stamp"], "%Y%m%d-%H%M%S"))
+        except ValueError:
+            return None
 
     @cached_property
     def snapshot(self) -> ListedFile | None:

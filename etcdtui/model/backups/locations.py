@@ -316,6 +316,11 @@ class Backup:
         )
 
     @cached_property
+    def prepared_at(self) -> float | None:
+        """When a restore or an undo last prepared to restore it, in epoch seconds."""
+        return max(filter(None, (copy.file_set.prepared_at for copy in self.copies)), default=None)
+
+    @cached_property
     def is_pre_restore(self) -> bool:
         """Whether a restore took it to save the previous state. Such a backup is forced, so it is always
         dirty.

@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import (
     find_unavailable_locations,
+    get_cluster_identity,
     is_from_other_cluster,
     list_doubted_backups,
     list_own_backups,
@@ -76,7 +77,7 @@ def find_unreachable_newer_backup(view: ClusterView, chosen: Backup) -> Backup |
     skipped = (
         backup
         for backup in _list_regular_backups(view)
-        if _is_newer(backup, chosen)
+        if (_is_newer(backup, chosen) or _was_restored_over(view, backup, chosen))
         and not list_usable_copies(view, backup)
         and list_undamaged_copies(backup)
     )
@@ -132,12 +133,26 @@ def _is_newer(backup: Backup, other: Backup) -> bool:
     return (backup.taken_at or 0.0) > (other.taken_at or 0.0)
 
 
+def _was_restored_over(view: ClusterView, backup: Backup, other: Backup) -> bool:
+    """An undo returns to older data, so the later backups of the undone cluster do not have its writes.
+
+    A run may have ended before it used the files, so the members must show that the other cluster is gone.
+    """
+    listed_ids = [member.id for member in get_cluster_identity(view).members]
+    is_gone = is_same_cluster(other.member_ids, view.stored_member_ids or listed_ids) is False
+    is_prepared_later = (backup.prepared_at or 0.0) > max(other.taken_at or 0.0, other.prepared_at or 0.0)
+    return is_gone and is_prepared_later and not is_same_cluster(backup.member_ids, other.member_ids)
+
+
 def _find_newest_data(view: ClusterView, backups: Sequence[Backup]) -> Backup | None:
     """Times choose the etcd cluster, since a restore starts a new one. Within it, revisions decide."""
     by_time = sorted(backups, key=lambda backup: backup.age(view.now) is None)
     latest = next(iter(by_time), None)
     if latest is None or latest.revision is None:
         return latest
+    last_restored = max(backups, key=lambda backup: backup.prepared_at or 0.0)
+    if last_restored.revision is not None and _was_restored_over(view, last_restored, latest):
+        latest = last_restored
     comparable = (
         backup for backup in by_time if is_same_cluster(backup.member_ids, latest.member_ids) is not False
     )

@@ -6,10 +6,8 @@ database is restored with cluster-restore.sh, and the run is of the kind "restor
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from itertools import count
 from typing import ClassVar
 
 from etcdtui.advice_text import Advice, ShellCommand
@@ -18,7 +16,6 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
@@ -34,6 +31,7 @@ from etcdtui.procedures.restore.decision import (
     QUORUM_RESTORE_KIND,
     ChosenBackup,
     FreshBackup,
+    OldFile,
     QuorumDecision,
     RestoreTargets,
 )
@@ -54,7 +52,9 @@ from etcdtui.procedures.restore.plan import (
     require_known_member_hosts,
     require_restore_possible,
 )
+from etcdtui.procedures.restore.selection import describe_planned_backup
 from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
+from etcdtui.procedures.restore.surveying.databases import get_database_path
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_choice import require_no_later_restore
 from etcdtui.procedures.restore.survivor_route import SurvivorRoute, choose_survivor_route
@@ -197,32 +197,13 @@ def _require_lost_quorum(view: ClusterView) -> None:
 def _describe_planned_snapshot(
     route: SurvivorRoute, layout_of: LayoutLookup, view: ClusterView, stamp: str
 ) -> ChosenBackup:
-    """Describe the backup that the run makes. Its digests and its number of keys are not known yet.
-
-    It is named like any backup, so that it is found if the run is abandoned and the survivor is lost.
-    """
-    host, now = route.candidate.host.name, view.now
-    data_stamp = _choose_unused_stamp(view, min(route.survivor.last_write_time or now, now))
+    host, survivor = route.candidate.host.name, route.survivor
     layout = layout_of(host)
-    return ChosenBackup(
-        stamp=data_stamp,
-        taken=now,
-        when=time.strftime("%Y-%m-%d %H:%M", time.localtime(now)),
-        revision=route.survivor.revision,
-        live_keys=0,
-        version="",
-        snapshot=ManifestFile(f"snapshot_{data_stamp}.db", route.survivor.size, ""),
-        resources=ManifestFile(f"static_kuberesources_{data_stamp}.tar.gz", 0, ""),
-        host=host,
-        directory=f"{layout.resolve(layout.data)}/member/snap",
-        origin=f"survivor-{stamp}",
+    path = get_database_path(f"{layout.resolve(layout.data)}/member")
+    database = OldFile(host, path, survivor.size, survivor.revision)
+    return describe_planned_backup(
+        view, database, survivor.last_write_time, taken=view.now, origin=f"survivor-{stamp}"
     )
-
-
-def _choose_unused_stamp(view: ClusterView, earliest: float) -> str:
-    used_stamps = {backup.stamp for backup in view.known_backups}
-    stamps = (time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(second)) for second in count(int(earliest)))
-    return next(stamp for stamp in stamps if stamp not in used_stamps)
 
 
 def _decide_quorum_script(

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import posixpath
 import time
 from dataclasses import replace
+from itertools import count
 from pathlib import Path
 
 from etcdtui.advice_text import Advice
@@ -43,7 +45,7 @@ from etcdtui.procedures.backup.downloads.fetch_plan import (
     make_fetch_refusal,
 )
 from etcdtui.procedures.backup.local_backups import read_cluster_version
-from etcdtui.procedures.restore.decision import ChosenBackup
+from etcdtui.procedures.restore.decision import ChosenBackup, OldFile
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.text import format_number, join_with_and
 
@@ -109,6 +111,36 @@ def choose_backup_files(
         recovery_directory=next((other.file_set.directory for other in on_recovery_host), ""),
         next_choice=f"its copy {other_copies[0].location.phrase}" if other_copies else "",
     )
+
+
+def describe_planned_backup(
+    view: ClusterView, database: OldFile, last_write_time: float | None, *, taken: float, origin: str
+) -> ChosenBackup:
+    """Describe the backup that a run makes from a database. Its digests and keys are not known yet.
+
+    It is named like any backup, after the time of its data, so that a later restore finds it if the run is
+    abandoned or the database is lost.
+    """
+    stamp = _choose_unused_stamp(view, min(last_write_time or taken, view.now))
+    return ChosenBackup(
+        stamp=stamp,
+        taken=taken,
+        when=time.strftime("%Y-%m-%d %H:%M", time.localtime(taken)),
+        revision=database.revision,
+        live_keys=0,
+        version="",
+        snapshot=ManifestFile(f"snapshot_{stamp}.db", database.size, ""),
+        resources=ManifestFile(f"static_kuberesources_{stamp}.tar.gz", 0, ""),
+        host=database.host,
+        directory=posixpath.dirname(database.path),
+        origin=origin,
+    )
+
+
+def _choose_unused_stamp(view: ClusterView, earliest: float) -> str:
+    used_stamps = {backup.stamp for backup in view.known_backups}
+    stamps = (time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(second)) for second in count(int(earliest)))
+    return next(stamp for stamp in stamps if stamp not in used_stamps)
 
 
 def name_other_backups(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:

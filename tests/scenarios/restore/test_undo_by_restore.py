@@ -6,15 +6,21 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.model.planning.backup_proposal import find_proposed_backup
+from etcdtui.procedures.backup.prune_plan import PruneRequest
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
+from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.undo import undo_plan
 from etcdtui.procedures.restore.undo.undo_decision import UndoParameters
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import host_download
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
+from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.host_scripts import stat_file
+from tests.sim.program import Etcdtui
 from tests.sim.shell import SCRIPTS
 from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
@@ -232,6 +238,45 @@ def test_abandoned_undo_can_be_planned_again(simulate, step):
     assert refusal.value.code is Refusal.UNFINISHED_RUN
     abandon(etcdtui, first)
     undo_until_etcd_runs(cluster, etcdtui)
+
+
+@CI
+@pytest.mark.parametrize("is_colleague", [False, True])
+def test_snapshot_of_an_abandoned_undo_is_proposed_instead_of_any_backup_without_its_writes(
+    simulate, is_colleague
+):
+    """One backup is older than the snapshot. The other is later, but from the cluster that was undone."""
+    cluster, etcdtui = simulate(RESTORED)
+    undo = plan_undo(etcdtui, etcdtui.prepared.plan)
+    undo_until_etcd_runs(cluster, etcdtui, undo)
+    abandon(etcdtui, undo)
+    if is_colleague:  # who has only the copy on the host
+        etcdtui = Etcdtui(cluster, etcdtui.directory / "colleague")
+    else:
+        inject(cluster, "off", undo.decision.second_restore.recovery.host)
+    etcdtui.wait(60)
+    with expect_restore(cluster, LATER_KEYS):
+        assert etcdtui.run(etcdtui.plan_restore(), leave_after("api")).ending is Ending.STOPPED
+
+
+@CI
+def test_snapshot_of_an_undo_that_stopped_nothing_is_neither_pruned_nor_proposed(simulate):
+    cluster, etcdtui = simulate(RESTORED)
+    undo = plan_undo(etcdtui, etcdtui.prepared.plan)
+    etcdtui.run(undo, leave_after("begin"))
+    name = undo.decision.second_restore.backup.snapshot.name
+
+    def list_copies():
+        on_hosts = [path for host in cluster.hosts.values() for path in host.files if path.endswith(name)]
+        return [*on_hosts, *etcdtui.directory.rglob(name)]
+
+    copies, keep_one = list_copies(), RetentionRule(count=1)
+    timer = Etcdtui(cluster, etcdtui.directory, rule=keep_one, rule_on_hosts=keep_one)
+    proposed = find_proposed_backup(survey_hosts(timer.monitor).view)
+    assert proposed.revision > undo.decision.second_restore.planned_revision
+    timer.take_backup()
+    timer.complete(timer.plan(PruneRequest()))
+    assert len(copies) == 2 and list_copies() == copies
 
 
 @pytest.mark.parametrize("release", [pytest.param("4.19", marks=CI), pytest.param("4.16", marks=ALL)])

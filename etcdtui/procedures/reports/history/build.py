@@ -6,7 +6,6 @@ Each fault or piece of work is one entry. Times cannot prove a cause, so no entr
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import filterfalse, islice
@@ -30,7 +29,6 @@ MAX_COMMON_BOOT_SECONDS = 180.0  # An update reboots its hosts further apart.
 MAX_LOGGED_EVENTS = 200  # of faults, and as many of routine work
 SAME_EVENT_SECONDS = 10.0  # between the times that two sources give for one event
 _WATCHED_WORK = (Disruption.RESTART, Disruption.DEFRAGMENTATION, Disruption.ROLLOUT)
-_RESTORE_DIRECTORY_PATTERN = re.compile(r"(?:/restore|-survivor)-\d{8}-\d{6}$")
 
 
 def build_cluster_history(
@@ -157,6 +155,5 @@ def _list_backups(view: ClusterView) -> Iterator[HistoryEntry]:
 
 
 def _is_copy_of_restore(backup: Backup) -> bool:
-    """A restore packs a survivor's database like a backup, which is then dated by its last write."""
-    directories = (copy.file_set.directory for copy in backup.copies)
-    return backup.is_database_copy or all(map(_RESTORE_DIRECTORY_PATTERN.search, directories))
+    """A restore or an undo packs a database like a backup, which is then dated by its last write."""
+    return backup.is_database_copy or all(copy.file_set.prepared_at for copy in backup.copies)

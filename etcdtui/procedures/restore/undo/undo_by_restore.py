@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import posixpath
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -13,7 +12,6 @@ from etcdtui.errors import CommandFailed, NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.cluster.storage.surviving_data import Survivor, format_backup_label, is_same_cluster
 from etcdtui.model.planning.data_inventory import list_hosts
 from etcdtui.procedures.backup.verify_on_host import list_backup_directory
@@ -24,7 +22,6 @@ from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import host_choice, step_keys
 from etcdtui.procedures.restore.decision import (
-    ChosenBackup,
     ControlPlaneNode,
     OldData,
     OldFile,
@@ -40,6 +37,7 @@ from etcdtui.procedures.restore.plan import (
     require_client_url,
     require_restore_possible,
 )
+from etcdtui.procedures.restore.selection import describe_planned_backup
 from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
 from etcdtui.procedures.restore.steps.raise_revision import START_FACT
 from etcdtui.procedures.restore.surveying.databases import get_database_path, read_database
@@ -227,7 +225,13 @@ def decide_second_restore(
     require_restore_possible(survey.view, survey.has_pacemaker)
     survey = add_former_client_urls(survey, context.list_runs())
     stamp = format_name_timestamp(context.now)
-    backup = _describe_planned_backup(old_data.databases[0], restored_at, stamp)
+    backup = describe_planned_backup(
+        survey.view,
+        old_data.databases[0],
+        old_data.last_write_time,
+        taken=restored_at,
+        origin=f"undo-{stamp}",
+    )
     candidate, reasons = host_choice.choose_recovery_host(
         survey, (backup.size, 0), frozenset({backup.host}), None
     )
@@ -247,22 +251,3 @@ def decide_second_restore(
         lost = f"everything written since {last_write}"
     decision = replace(decision, old_data=old_data, lost=lost, counted=False)
     return decision, (*reasons, decision.raising)
-
-
-def _describe_planned_backup(source: OldFile, restored_at: float, stamp: str) -> ChosenBackup:
-    """Describe the backup that the run makes. Its digests and its number of keys are not known yet."""
-    backup_stamp = time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(restored_at))
-    return ChosenBackup(
-        stamp=backup_stamp,
-        taken=restored_at,
-        when=time.strftime("%Y-%m-%d %H:%M", time.localtime(restored_at)),
-        revision=source.revision,
-        live_keys=0,
-        version="",
-        # The script accepts these names, but they are not listed or pruned as backups.
-        snapshot=ManifestFile("snapshot_old.db", source.size, ""),
-        resources=ManifestFile("static_kuberesources_old.tar.gz", 0, ""),
-        host=source.host,
-        directory=posixpath.dirname(source.path),
-        origin=f"undo-{stamp}",
-    )
