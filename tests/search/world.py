@@ -187,6 +187,7 @@ class World:
     def pass_time(self, seconds):
         self.cluster.advance(min(seconds, SETTLE_SECONDS))
         if seconds > SETTLE_SECONDS:
+            self.patch_night.wait_for_colleagues()  # or their reboots would come after their yes has expired
             self.cluster.scheduler.skip(seconds - SETTLE_SECONDS)
             self.cluster.advance(3 * ROUND_SECONDS)
 
