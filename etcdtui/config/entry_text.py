@@ -1,6 +1,6 @@
 """Formats an entry of clusters.toml as the manual writes it. Pure.
 
-tomli-w is not used, because it gives every retention rule a table of its own, and cannot be told otherwise.
+tomli-w is not used, because it always gives each retention rule a table of its own.
 """
 
 from __future__ import annotations

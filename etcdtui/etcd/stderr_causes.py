@@ -255,7 +255,7 @@ def quote_failure(output: str) -> str:
 
 
 def drop_consequences(lines: list[str]) -> list[str]:
-    """Remove the lines that only follow from an error, unless they are all that tells of it."""
+    """Remove the lines that only follow from an error, unless no other line reports it."""
     lines = [line for line in lines if not _EXEC_STATUS_PATTERN.match(line)] or lines
     causes = [line for line in lines if not _CONSEQUENCE_PATTERN.match(line)]
     return causes if any(map(_ERROR_PATTERN.search, causes)) else lines

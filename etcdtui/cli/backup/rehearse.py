@@ -149,7 +149,7 @@ def _report_results(
 
     if as_json:
         print(json.dumps({**names, "rehearsals": list(map(_result_to_json, results))}, indent=2))
-    # Alerts select the cluster by name, which a damaged backup or one without a manifest does not tell.
+    # Alerts select the cluster by name, which a damaged backup or one without a manifest does not give.
     labelled = [replace(result, cluster=names.get("cluster", result.cluster)) for result in results]
     metrics.write(prometheus_metrics.format_rehearsal_metrics(labelled))
     exit_codes = [_EXIT_CODES[rehearsed.outcome.value] for rehearsed in results]

@@ -175,7 +175,7 @@ def verify_snapshot(
             else:
                 digest_check = Check("digest", CheckOutcome.NOT_APPLICABLE, "There is none.")
         elif all(check.ok for check in content_checks) and (
-            _classify_file(file, "db", valid, digest_check.ok) is not kind  # only its name decided
+            _classify_file(file, "db", valid, digest_check.ok) is not kind  # a snapshot only by its name
         ):
             digest_check = replace(digest_check, message=f"{digest_check.message} {_RENAME_ADVICE}")
         checks = (

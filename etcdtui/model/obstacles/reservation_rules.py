@@ -1,4 +1,4 @@
-"""Rules about a node that has been told that it can go down, and may do so at any moment."""
+"""Rules about a node that is reserved for a reboot, and may go down at any moment."""
 
 from __future__ import annotations
 

@@ -67,7 +67,7 @@ class MaintenanceVerdict:
 
 
 class TakeDownRefused(NotAllowed):
-    """The node check has said no."""
+    """The node check refuses to let the node go down."""
 
     def __init__(self, verdict: MaintenanceVerdict) -> None:
         super().__init__(verdict.message, code=verdict.blockers[0].code)

@@ -74,7 +74,7 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class Notice:
-    """What the procedure's watch has seen and done so far, during ``step``. It replaces the last notice."""
+    """What the procedure's watch or work has seen and done during ``step``. It replaces the last notice."""
 
     step: str
     message: str

@@ -8,6 +8,7 @@ from etcdtui.errors import Cancelled
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.local_files import TransferProgress
 from etcdtui.procedures.engine.checks import RunContext
+from etcdtui.procedures.engine.events import Notice
 from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import CancelRequested, LeftRunning, RunSession
 from etcdtui.procedures.engine.step_outcome import Declined
@@ -44,6 +45,9 @@ class Worker:
     def log(self, line: str) -> None:
         self._last_line = line
         self._session.report_output(self._step, f"{line}\n", stderr=False)
+
+    def warn(self, message: str) -> None:
+        self._session.send_event(Notice(self._step.key, message))
 
     def note_outage(self) -> None:
         self._checks_outdated = True

@@ -171,6 +171,9 @@ class Reporter(Protocol):
     def log(self, line: str) -> None:
         """Report one line of output."""
 
+    def warn(self, message: str) -> None:
+        """Show a warning at once, even where the output is hidden."""
+
     def note_outage(self) -> None:
         """Note that there was an outage, which makes the step's prechecks outdated."""
 

@@ -1,4 +1,4 @@
-"""What a plan decides about the reboot of one node."""
+"""The parameters of one node's reboot."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 The boot ID is written to a file before the command starts. A resumed run therefore starts it again only once
 it has ended and the host is seen not to have rebooted. ``ssh … reboot`` often fails although it has worked,
-so the exit code only decides how long to wait for that.
+so the exit code only determines how long to wait for that.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from etcdtui.text import format_duration, sanitize
 # After a failed command, a host that keeps answering for this long is not shutting down.
 SHUTDOWN_START_SECONDS = 60.0
 MAX_PAUSE_SECONDS = 5.0
-_SSH_DISCONNECTED = 255
+_USUAL_EXIT_CODES = (None, 0, 255)  # ssh exits with 255 when the host closes the connection
 
 
 class _State(Enum):
@@ -134,14 +134,13 @@ class UserCommand:
             new_state = _State.DOWN if not is_up else _State.COMMAND if is_running else _State.STILL_UP
             if new_state is not state:
                 state, since = new_state, Stopwatch(context.runtime)
-                exit_text = self._describe_exit(process) if state is _State.STILL_UP else ""
-                report.log(Advice(state.value.format(self._name), exit_text))
+                self._report_state(report, state, process)
             if state is _State.DOWN and since.seconds >= self._wait_seconds:
                 return self._report_timeout(has_rebooted)
             # A command that has succeeded may have scheduled the reboot.
             has_succeeded = process.exit_code == 0
-            patience = self._wait_seconds if has_succeeded else SHUTDOWN_START_SECONDS
-            if state is _State.STILL_UP and since.seconds >= patience:
+            timeout = self._wait_seconds if has_succeeded else SHUTDOWN_START_SECONDS
+            if state is _State.STILL_UP and since.seconds >= timeout:
                 self._write_attempt(replace(attempt, has_failed=not has_succeeded))
                 message = Advice(f"{self._name} has not rebooted.", self._describe_exit(process))
                 return CheckResult(False, message, code=Refusal.NOT_REBOOTED)
@@ -168,6 +167,13 @@ class UserCommand:
             self._last_line = sanitize(line, 300)
             report.log(self._last_line)
 
+    def _report_state(self, report: Reporter, state: _State, process: DetachedCommand) -> None:
+        exit_text = self._describe_exit(process) if state is _State.STILL_UP else ""
+        report.log(Advice(state.value.format(self._name), exit_text))
+        if exit_text and process.exit_code not in _USUAL_EXIT_CODES:
+            wait = f"{self._name} gets {SHUTDOWN_START_SECONDS:.0f} s to go down, in case its reboot has started."
+            report.warn(Advice(exit_text, wait))
+
     def _describe_exit(self, process: DetachedCommand) -> str:
         ending = "has ended" if process.exit_code is None else f"exited with code {process.exit_code}"
         return Advice(
@@ -175,7 +181,7 @@ class UserCommand:
         )
 
     def _report_reboot(self, process: DetachedCommand, attempt: _Attempt) -> CheckResult:
-        is_usual = process.exit_code in (None, 0, _SSH_DISCONNECTED) and not attempt.has_failed
+        is_usual = process.exit_code in _USUAL_EXIT_CODES and not attempt.has_failed
         warning = "" if is_usual else self._describe_exit(process)
         return pass_with_warnings(f"{self._name} has rebooted.", warning)
 

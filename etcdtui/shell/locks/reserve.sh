@@ -7,9 +7,9 @@
 
 d=$1; id=$2; version=$3; text=$4
 case $d in ?*/*) (umask 077; mkdir -p "${d%/*}") || failed;; esac
-said=$(mkdir -m 700 "$d" 2>&1)
+output=$(mkdir -m 700 "$d" 2>&1)
 ours
-if [ ! -d "$d" ]; then echo "$said" >&2; failed; fi
+if [ ! -d "$d" ]; then echo "$output" >&2; failed; fi
 exec 8<"$d"
 flock 8 || exit 1
 f=$d/reservation

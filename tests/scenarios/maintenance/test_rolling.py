@@ -112,6 +112,21 @@ def test_failed_command_leaves_nothing_in_the_way_of_a_corrected_one(night):
     assert run_unattended(etcdtui, "reboot")[1].ending is Ending.DONE
 
 
+def test_failed_command_is_reported_at_once_while_its_node_stays_reserved(night):
+    cluster, etcdtui, _ = night
+    plan = etcdtui.plan(RollingRequest("typo"))
+    user = YesFlag(plan)
+    user.at(f"down {NODE_2}", StepState.RUNNING, lambda: cluster.process.start_thread("", kill_soon))
+
+    def kill_soon():
+        cluster.scheduler.wait(10)
+        etcdtui.kill()
+
+    assert etcdtui.run(plan, user) is None
+    assert user.last_line.startswith("warning") and "exited with code 127" in user.last_line
+    assert any(path.endswith("/reservation") for path in cluster.hosts[NODE_1].files)
+
+
 def test_command_that_succeeds_without_a_reboot_keeps_its_node_reserved(night):
     _, etcdtui, commands = night
     _, finished = run_unattended(etcdtui, "schedule", wait_seconds=100)

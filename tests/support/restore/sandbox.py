@@ -154,6 +154,9 @@ class FakeReporter:
     def log(self, line: str) -> None:
         self.lines.append(line)
 
+    def warn(self, message: str) -> None:
+        self.lines.append(message)
+
     def note_outage(self) -> None:
         pass
 
