@@ -248,6 +248,11 @@ class ClusterState:
         with self._lock:
             return min(self._round_trips.get(host, ()), default=None)
 
+    def get_max_round_trip(self, host: str) -> float:
+        """Return the longest recent round trip to ``host`` in seconds, or 0 if there is none."""
+        with self._lock:
+            return max(self._round_trips.get(host, ()), default=0.0)
+
     # written by watchers
 
     def add_host(self, name: str, address: str) -> bool:

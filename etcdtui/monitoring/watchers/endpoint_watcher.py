@@ -49,6 +49,7 @@ RESPONSE_TIMEOUT = 1.0  # Seconds without a response after which a member counts
 MAX_RESPONSE_TIMEOUT = 3.0  # The same for a member that has recently responded late, and so is merely slow.
 RECONNECT_AFTER_SECONDS = 8.0  # without a response for this long, a new pipe is opened
 MIN_SILENT_POLLS = 3  # so that the silence has lasted for MAX_RESPONSE_TIMEOUT
+MIN_SILENT_ROUND_TRIPS = 2  # a shorter silence may be due to a slow link, or to load on this machine
 MAX_RAFT_INDEX_SAMPLES = 4  # kept to distinguish lag from load
 MEMBER_LIST_INTERVAL = 3.0  # seconds
 GATEWAY_RETRY_INTERVAL = 60.0  # Seconds of polling with etcdctl before the gateway is tried again.
@@ -147,10 +148,14 @@ class EndpointWatcher(Watcher):
                         "and the host has no etcdctl.",
                         "Open etcd's HTTP port between the control plane nodes.",
                     )
-        except TimedOut:
+        except TimedOut as error:
             self._unresponsive_since = self._unresponsive_since or time.monotonic()
             self._require_working_query_host(query_host)
             self._overdue_pipe, self._timeout_count = self._pipe, self._timeout_count + 1
+            if self._may_be_link_delay(query_host.host, self._timeout_count * RESPONSE_TIMEOUT):
+                raise QueryHostFailed(
+                    f"{query_host.host} responds too slowly to query {self.url}."
+                ) from error
             raise
         except EtcdTuiError as error:
             self._timeout_count = 0
@@ -159,6 +164,9 @@ class EndpointWatcher(Watcher):
                 self._require_working_query_host(query_host)
             raise
         self._poll_via_etcdctl(query_host)
+
+    def _may_be_link_delay(self, host: str, silent_seconds: float) -> bool:
+        return silent_seconds < MIN_SILENT_ROUND_TRIPS * self.state.get_max_round_trip(host)
 
     def _require_working_query_host(self, query_host: QueryHost) -> None:
         """Raise QueryHostFailed if it was the query host that failed, and not the member."""
@@ -462,6 +470,7 @@ class EndpointWatcher(Watcher):
             serializable, is_measured = None, False
         now = self.state.clock()
         self._metrics.record_read_latency(serializable)
+        may_be_link_delay = self._may_be_link_delay(host, self._timeout)
 
         def update(endpoint: EndpointView) -> EndpointView:
             if endpoint.is_latency_paused != is_paused:
@@ -474,7 +483,7 @@ class EndpointWatcher(Watcher):
             elif not self._has_leader:
                 no_leader = SourceFailure(Fault.NO_LEADER, "No leader, so quorum reads are not possible.")
                 reads = reads.with_problem(no_leader, now)
-            elif self._has_pending_read:
+            elif self._has_pending_read and not may_be_link_delay:
                 message = f"No quorum read completed within {self._timeout:.2g} s."
                 reads = reads.with_problem(SourceFailure(Fault.NO_QUORUM_READ, message), now)
             if linearizable is not None and not is_measured:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import queue
 import threading
 import time
@@ -17,6 +18,7 @@ from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
 from etcdtui.etcd.gateway_api import make_linearizable_read_request
 from etcdtui.etcd.http1 import HttpRequest, ResponseParser
 from etcdtui.model.planning.node_maintenance import format_reboot_answer
+from etcdtui.model.sources.failures import Fault
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
 from etcdtui.monitoring.watchers import endpoint_watcher
@@ -276,6 +278,42 @@ def test_consistently_slow_member_is_not_repeatedly_reported_as_down(monkeypatch
     problems = [poll_finds_problem() for _ in range(6)]
     assert problems[0], "the first poll does not know yet that the member is slow"
     assert not any(problems[2:])
+
+
+@pytest.mark.parametrize(
+    ("round_trip", "seconds", "first_silent_poll"),
+    [(0.05, math.inf, 0), (1.4, math.inf, 2), (3.3, 3.3, None)],
+    ids=["hung member", "hung member behind a slow link", "only a slow link"],
+)
+def test_member_is_blamed_only_for_a_silence_that_the_round_trip_does_not_explain(
+    monkeypatch, round_trip, seconds, first_silent_poll
+):
+    state, pipe = make_single_endpoint_state(), BusyPipe(seconds, seconds, threading.Event())
+    monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: pipe)
+    watcher = EndpointWatcher(URL, state, make_selector(), lambda *_: None, lambda _: True)
+    state.record_round_trip("m1", round_trip)
+    silent_polls = []
+    for number in range(12):
+        try:
+            watcher.poll()
+        except EtcdTuiError as error:
+            watcher.record_error(error)
+        if state.get_endpoint(URL).status.problem.fault is Fault.SILENT:
+            silent_polls.append(number)
+    assert min(silent_polls, default=None) == first_silent_poll
+
+
+@pytest.mark.parametrize(("round_trip", "has_failed"), [(0.05, True), (1.4, False)])
+def test_late_quorum_read_fails_only_if_the_round_trip_does_not_explain_it(
+    monkeypatch, round_trip, has_failed
+):
+    state, released = make_single_endpoint_state(), threading.Event()
+    monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(0.001, 1.4, released))
+    state.record_round_trip("m1", round_trip)
+    EndpointWatcher(URL, state, make_selector(), lambda *_: None, lambda _: True).poll()
+    problem = state.get_endpoint(URL).reads.problem
+    released.set()
+    assert (problem is not None) is has_failed
 
 
 def test_read_that_beats_the_round_trip_counts_as_a_success_without_a_sample(monkeypatch):
