@@ -18,7 +18,6 @@ from etcdtui.cli.cluster import (
     require_usable_kubeconfig,
     select_by_flags,
 )
-from etcdtui.cli.health.status_text import format_status
 from etcdtui.cli.terminal_output import StatusLine, print_error, print_wrapped
 from etcdtui.config.clusters import ClusterConfig, Config, load_config, parse_clusters, read_cluster_tables
 from etcdtui.config.entry_text import format_entry
@@ -26,8 +25,10 @@ from etcdtui.config.new_entry import STORE_NAME, append_entry, make_entry
 from etcdtui.config.selection import select_configured_cluster
 from etcdtui.config.user import get_backups_directory
 from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.backups.file_names import make_safe_name
+from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.first_view import wait_for_sources
@@ -59,9 +60,7 @@ def find_or_add_entry(path: Path, options: argparse.Namespace) -> ClusterConfig 
     assessment = assess_cluster(view)
     if assessment.health.level is HealthLevel.UNKNOWN:
         # An entry is never changed later, so a mistyped host must not get one.
-        for line in format_status(assessment):
-            print_wrapped(line)
-        print_error("No entry was written, because etcd could not be reached. Fix that, and run init again.")
+        print_error(sanitize(_explain_unreachable_cluster(assessment), 4000))
         return None
     if twin := _find_twin(view, configured):
         return _use_entry(twin.name, path, options)
@@ -81,6 +80,17 @@ def find_or_add_entry(path: Path, options: argparse.Namespace) -> ClusterConfig 
             f"--cluster {sanitize(configured[0].name)} to any scheduled job that lacks it.\n"
         )
     return _load_entry(name, path)
+
+
+def _explain_unreachable_cluster(assessment: Assessment) -> str:
+    view = assessment.view
+    result = "No entry was written, because etcd could not be reached."
+    if unknown_keys := [p.message for host in view.hosts if (p := host.link.problem) and p.host_key]:
+        cure = "Open the dashboard, compare the fingerprint with the host's own, and trust it:"
+        return Advice(result, *unknown_keys, cure, format_cli_command(), "Then run init again.")
+    api_hint = view.api.problem.hint if view.api.problem else ""
+    cure = advise_on_connection(view, api_hint or "Check the connection, and run init again.")
+    return Advice(result, assessment.health.summary, cure)
 
 
 def _explain_local_backups(name: str) -> str:

@@ -9,8 +9,11 @@ from etcdtui.cli.main import main
 from etcdtui.cli.setup import entry
 from etcdtui.config.clusters import load_config
 from etcdtui.config.user import get_backups_directory, get_config_path, get_state_directory
+from etcdtui.errors import HostKeyUnknown
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.state_directory.saved_inventory import Inventory, get_inventory_path, save_inventory
 from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
 from tests.support.clusters.views import make_healthy_view, make_host_view
@@ -81,6 +84,16 @@ def test_cluster_that_does_not_answer_gets_no_entry(cluster):
     cluster.view = type(cluster.view)(name="typo", now=cluster.view.now)
     assert main(INIT) == 3
     assert not get_config_path().exists()
+
+
+def test_advice_on_an_unknown_host_key_comes_last_and_names_the_command(cluster, capsys):
+    error = HostKeyUnknown("10.0.0.1", 22, "ssh-rsa", "SHA256:abc", "")
+    host = make_host_view(1, link=Reading().with_problem(make_problem(error), cluster.view.now))
+    cluster.view = type(cluster.view)(name="new", now=cluster.view.now, hosts=(host,))
+    assert main(INIT) == 3
+    output = capsys.readouterr()
+    assert not output.out and output.err.count("SHA256:abc") == 1
+    assert " ".join(output.err.split()).endswith("etcdtui --ssh core@10.0.0.1 Then run init again.")
 
 
 def test_failed_check_decides_the_exit_code_and_the_entry_stays(cluster):
