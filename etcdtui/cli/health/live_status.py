@@ -5,10 +5,15 @@ from __future__ import annotations
 import argparse
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_saved_inventory, make_cluster, require_usable_kubeconfig
+from etcdtui.config.user import get_state_directory
+from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -34,6 +39,7 @@ def collect_live_view(
             f"Add one of them under [clusters.{name}] in clusters.toml."
         )
         limit = 0.0  # nothing can respond, but a verdict is still needed
+    _warn_of_unfinished_rolling_runs(config, on_warning)
     cluster = make_cluster(config)
     cluster.extends_waits = not timeout
     cluster.start()
@@ -44,6 +50,22 @@ def collect_live_view(
         )
     finally:
         cluster.close()
+
+
+def _warn_of_unfinished_rolling_runs(config: ClusterConfig, on_warning: Callable[[str], None]) -> None:
+    """Such a run has no lock, and its reservation may have ended, so only the journal knows of it."""
+    directory = get_state_directory() / "journal"
+    for path in directory.glob("rolling-*.jsonl"):
+        from etcdtui.procedures.journal.ownership import ClusterJournal  # slow to import
+
+        with suppress(EtcdTuiError):
+            run = ClusterJournal(directory, config, lambda: None).read_run(path.stem)
+            if run.cluster == config.name and run.is_resumable:
+                position = f" at “{run.last_step.title}”" if run.last_step else ""
+                resume = format_cli_command("resume", run.id, "--yes")
+                command = resume if run.parameters.get("command") else format_cli_command()
+                message = Advice(f"A rolling run has stopped{position}. To go on with it, run:", command)
+                on_warning(sanitize(message, 4000))
 
 
 def choose_findings(options: argparse.Namespace, assessment: Assessment) -> tuple[Finding, ...]:

@@ -17,3 +17,8 @@ class Reservation:
     owner: str = ""  # user@machine
     node: str = ""
     boot_id: str = ""  # of that node's host at the time
+
+    @property
+    def is_rolling(self) -> bool:
+        """Whether a rolling run has made it. Such a run keeps it until it reserves the next node, or ends."""
+        return self.run.startswith("rolling-")

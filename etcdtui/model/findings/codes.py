@@ -577,6 +577,12 @@ class FindingCode(PublicCode):
         5,
         StepOrder.RUNNING_PROCEDURE,
     )
+    NODE_RESERVED = (
+        "node-reserved",
+        "a node is reserved for a reboot",
+        "Wait until that node is back before you reboot another.",
+        5,
+    )
     MANIFEST_COPY = (
         "manifest-copy",
         "a host's kubelet also reads a copy of a static pod's manifest",

@@ -1,4 +1,4 @@
-"""Rules about the locks of running procedures, and the locks that interrupted procedures left behind."""
+"""Rules about the locks of running and interrupted procedures, and about nodes reserved for a reboot."""
 
 from __future__ import annotations
 
@@ -32,6 +32,11 @@ from etcdtui.model.cluster.run_access import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.obstacles.reservation_rules import (
+    list_open_reservations,
+    list_reservations,
+    report_reservation,
+)
 from etcdtui.model.obstacles.shared_run import FailedRestorePod, SharedRun, find_shared_run
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 
@@ -293,4 +298,22 @@ def _advise_on_lock(lock: Lock, read_only: bool, hints: HintStyle) -> str:
     return "Wait until it has finished."
 
 
-RULES: tuple[Rule, ...] = (check_locks,)
+def check_reservations(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """A reservation is routine work, so it is only advice, and adds no next step."""
+    open_reservations = list_open_reservations(view)
+    for reservation in list_reservations(view):
+        if reservation.is_rolling:
+            summary = f"A rolling run by {reservation.owner} has reached {reservation.node}."
+            release = view.hints.format_cli_command("maintenance", reservation.node, "--release")
+            hint: str = Advice("Reboot no other node. If that run is over, release its node:", release)
+        elif reservation in open_reservations:
+            obstacle = report_reservation(view, reservation)
+            summary, hint = obstacle.sentence, obstacle.hint
+        else:
+            continue
+        key = f"reservation-{reservation.run}-{reservation.node}"
+        step = make_manual_step(hint, is_due=False)
+        yield Finding(FindingCode.NODE_RESERVED, key, Severity.ADVICE, text.sanitize(summary), step=step)
+
+
+RULES: tuple[Rule, ...] = (check_locks, check_reservations)

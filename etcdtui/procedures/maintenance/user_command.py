@@ -171,7 +171,7 @@ class UserCommand:
         exit_text = self._describe_exit(process) if state is _State.STILL_UP else ""
         report.log(Advice(state.value.format(self._name), exit_text))
         if exit_text and process.exit_code not in _USUAL_EXIT_CODES:
-            wait = f"{self._name} gets {SHUTDOWN_START_SECONDS:.0f} s to go down, in case its reboot has started."
+            wait = f"{self._name} gets {SHUTDOWN_START_SECONDS:.0f} s to go down, in case it is rebooting."
             report.warn(Advice(exit_text, wait))
 
     def _describe_exit(self, process: DetachedCommand) -> str:

@@ -72,10 +72,10 @@ def test_unreadable_file_counts_as_a_reservation_that_can_be_replaced_once_seen(
 def test_quick_probe_sees_a_new_reservation_and_leaves_a_new_boot_to_the_full_one(layout, tmp_path):
     facts = probe(layout)
 
-    def probe():
+    def probe_quickly():
         output = subprocess.run(build_quick_probe_script(layout, facts), capture_output=True).stdout
         return parse_quick_probe(output, TIMES, facts)
 
-    assert reserve(layout, "run") and probe().reservation.run == "run"
+    assert reserve(layout, "run") and probe_quickly().reservation.run == "run"
     (tmp_path / "proc/sys/kernel/random/boot_id").write_text("second\n")
-    assert probe() is None
+    assert probe_quickly() is None
