@@ -156,6 +156,8 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(Lock, "key_instead_of_resuming", None),
         Added(HostFacts, "boot_id", ""),
         Added(HostFacts, "reservation"),
+        Added(EtcdOperatorFacts, "redeployment_reason", ""),
+        Added(PlatformFacts, "is_redeployment_pending", False),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

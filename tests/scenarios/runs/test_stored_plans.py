@@ -47,6 +47,11 @@ def plan_replacement(cluster, etcdtui):
     return planned(CRASHING)(cluster, etcdtui)
 
 
+def plan_backup(_, etcdtui):
+    etcdtui.wait(30)  # until it has seen a write
+    return etcdtui.plan(BackupRequest())
+
+
 def plan_repair(cluster, etcdtui):
     inject(cluster, "kubelet", NODE_3)
     etcdtui.wait(60)
@@ -71,7 +76,7 @@ def plan_moving_back(cluster, etcdtui):
 PLANNERS = {
     "diagnosis": plan_repair,
     "replace": plan_replacement,
-    "backup": lambda _, etcdtui: etcdtui.plan(BackupRequest()),
+    "backup": plan_backup,
     "restore": plan_restore,
     "undo": plan_moving_back,
     "quorum-lost": plan_quorum_restore,
