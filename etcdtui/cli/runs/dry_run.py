@@ -72,7 +72,7 @@ def obstacles_to_json(obstacles: Iterable[Obstacle]) -> list[dict[str, Any]]:
             "code": obstacle.code,
             **commands_to_json(obstacle.hint),
         }
-        for obstacle in obstacles
+        for obstacle in sorted(obstacles, key=lambda obstacle: not obstacle.is_blocking)
     ]
 
 

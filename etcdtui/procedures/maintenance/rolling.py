@@ -115,10 +115,10 @@ def _require_no_open_run(runs: Sequence[RunRecord], now: float) -> None:
 def _require_no_foreign_run(view: ClusterView, own_ids: Collection[str]) -> None:
     """Such a run keeps its last reservation until it makes the next, or ends."""
     for other in list_reservations(view):
-        if other.run.startswith(f"{KIND}-") and other.run not in own_ids:
+        if other.is_rolling and other.run not in own_ids:
             release = format_cli_command("maintenance", other.node, "--release", "--yes")
             raise NotAllowed(
-                f"{other.owner} is rebooting the nodes in turn, and has got to {other.node}.",
+                f"{other.owner} is rebooting the nodes in turn, and has reached {other.node}.",
                 Advice("If that run is over, release its node:", release),
                 code=Refusal.NODE_RESERVED,
             )
@@ -216,12 +216,12 @@ def _conclude(
 ) -> Finished:
     """A run that has rebooted a node stays open, whatever has stopped it, so that none is rebooted twice."""
     view = context.view()
-    begun = [
+    started = [
         turn
         for turn, command in zip(turns, commands, strict=True)
         if _has_gone_down(turn, context) or command.may_have_acted(view)
     ]
-    if not begun or _has_gone_down(begun[-1], context):  # otherwise, its command may yet take it down
+    if not started or _has_gone_down(started[-1], context):  # otherwise, its command may yet take it down
         reservations.release_own(context, turns[0].run_id)
     if finished.ending is Ending.DONE:
         with suppress(OSError):
@@ -229,17 +229,17 @@ def _conclude(
                 command.remove_files()
         return finished
     finished = replace(finished, code=finished.code or next((x.refusal for x in turns if x.refusal), None))
-    if not begun:  # A resume would repeat a mistyped command, perhaps after a corrected run.
+    if not started:  # A resume would repeat a mistyped command, perhaps after a corrected run.
         if finished.ending is Ending.FAILED:
             message = Advice(finished.message, "No node was rebooted. Remove the cause, and start again.")
             code = finished.code or Refusal.UNSPECIFIED
             return replace(finished, ending=Ending.REFUSED, code=code, message=message)
         return replace(finished, ending=Ending.CANCELLED) if finished.ending is Ending.STOPPED else finished
-    is_back = context.get_step_history(begun[-1].format_key("back")).is_settled
+    is_back = context.get_step_history(started[-1].format_key("back")).is_settled
     diagnosis = (
-        "" if is_back else describe_member_problem(diagnose_members(context), begun[-1].decision.member)
+        "" if is_back else describe_member_problem(diagnose_members(context), started[-1].decision.member)
     )
-    untouched = [turn.decision.name for turn in turns if turn not in begun]
+    untouched = [turn.decision.name for turn in turns if turn not in started]
     remaining = f"Not rebooted: {join_with_and(untouched)}." if untouched else ""
     message = Advice(finished.message, "" if diagnosis in finished.message else diagnosis, remaining)
     return replace(finished, ending=Ending.STOPPED, message=message)
