@@ -219,6 +219,6 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
 
     async def action_quit(self) -> None:
         if self.controller.is_running:
-            self.controller.confirm_quit(self.exit)
+            self.controller.confirm_quit(self.exit_on_request)
         else:
-            self.exit()
+            self.exit_on_request()

@@ -6,6 +6,7 @@ of the app.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
@@ -69,6 +70,17 @@ class BaseApp(QuietApp):
     clock: Callable[[], float]
     state: ScreenState | None = None
     live_state: ScreenState | None = None  # the same, but never paused
+    _last_input = "no key"  # for the log
+
+    def exit_because(self, reason: str) -> None:
+        logging.getLogger(__name__).info("the screen closes, because %s", reason)
+        self.exit()
+
+    def exit_on_request(self) -> None:
+        self.exit_because(f"the user quit with {self._last_input}")
+
+    async def action_quit(self) -> None:
+        self.exit_on_request()
 
     def discard_earlier_input(self) -> None:
         """Drop the keys that were typed or pasted before now, because a plan or a question is appearing."""

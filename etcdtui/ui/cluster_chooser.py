@@ -42,4 +42,4 @@ class ClusterChooser(TerminalApp):
             self.push_screen(ErrorScreen(error), lambda _: self._show_clusters())
         else:
             self.chosen = name
-            self.exit()
+            self.exit_because(f"the user chose {name or 'no cluster'}")

@@ -67,7 +67,7 @@ class ContextActions(BaseApp):
         # Meanwhile the user may have quit, or started a procedure.
         if self.return_code is None and not self._refuse_switch_if_running():
             self.next_context = name
-            self.exit()
+            self.exit_because(f"the user switched to {name}")
 
     def _refuse_switch_if_running(self) -> bool:
         """Show an error and return True if a procedure is running."""

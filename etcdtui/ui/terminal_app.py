@@ -16,11 +16,10 @@ from etcdtui.ui import keys
 from etcdtui.ui.base import BaseApp, BaseScreen
 from etcdtui.ui.rendering import styled_text
 from etcdtui.ui.theme import DARK_THEME, LIGHT_THEME, THEMES
-from etcdtui.ui.widgets.input_queue import InputQueue, UserInput
+from etcdtui.ui.widgets.input_queue import InputQueue, UserInput, is_leaving_key
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 
 GIL_SWITCH_INTERVAL = 0.0005  # the longest that a busy thread may delay a key press, in seconds
-LEAVING_KEYS = ("escape", "ctrl+c", "ctrl+q")
 
 
 class TerminalApp(BaseApp):
@@ -58,8 +57,10 @@ class TerminalApp(BaseApp):
     async def on_event(self, event: events.Event) -> None:
         if isinstance(event, UserInput) and not event.is_forwarded and self.screen_stack:
             await self._input_queue.add(event)
-        else:
-            await super().on_event(event)
+            return
+        if isinstance(event, events.MouseDown):
+            self._last_input = "the mouse"
+        await super().on_event(event)
 
     async def _deliver_input(self, event: UserInput) -> None:
         """Drop input that was not meant for this screen, and clean pasted text. A paste never has Enter."""
@@ -75,11 +76,13 @@ class TerminalApp(BaseApp):
                 event = events.Key(keys.COMMAND.key, ":")
         elif event.key == "ctrl+j":
             event = events.Key("enter", "\r")  # Before the app starts, the terminal turns Enter into this.
+        if isinstance(event, events.Key) and not self._input_queue.is_text_for_field(event):  # may be secret
+            self._last_input = f"the key {event.key} on {type(self.screen).__name__}"
         await super().on_event(event)
 
     def _is_answer_blocked(self, event: UserInput) -> bool:
         """Return whether this input could answer a question that the terminal is too small to show."""
-        if not self.screen_stack or (isinstance(event, events.Key) and event.key in LEAVING_KEYS):
+        if not self.screen_stack or is_leaving_key(event):
             return False
         return isinstance(self.screen, BaseScreen | DebouncedDialog) and self.screen.is_question_cut_off
 

@@ -13,9 +13,9 @@ from contextvars import copy_context
 from functools import partial
 from typing import Any, TextIO
 
-from textual.app import App
 from textual.drivers.linux_driver import LinuxDriver
 
+from etcdtui.ui.base import BaseApp
 from etcdtui.ui.rendering.ascii import needs_ascii, to_ascii
 from etcdtui.ui.textual_private import wrap_driver_output
 
@@ -25,12 +25,15 @@ HANGUP_EXIT_TIMEOUT = 30
 class TerminalDriver(LinuxDriver):
     """Ends the app as quitting does, so that a running procedure can be resumed. Writes ASCII if needed."""
 
-    def __init__(self, app: App[Any], **options: Any) -> None:
+    def __init__(self, app: BaseApp, **options: Any) -> None:
         # If the terminal reports no size, Textual makes two guesses and resizes between them forever.
         options["size"] = options.get("size") or shutil.get_terminal_size()
         super().__init__(app, **options)
         self._request_exit = partial(
-            asyncio.get_running_loop().call_soon_threadsafe, app.exit, context=copy_context()
+            asyncio.get_running_loop().call_soon_threadsafe,
+            app.exit_because,
+            "the terminal is gone",
+            context=copy_context(),
         )
         self.exit_event = _InputStopEvent(self.fileno)
         self._is_ascii = needs_ascii()

@@ -14,10 +14,13 @@ from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.backups.compare_dialog import CompareWithScreen
 from etcdtui.ui.commands import COMMANDS
 from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
-from etcdtui.ui.widgets.input_queue import InputQueue
+from etcdtui.ui.widgets.input_queue import MAX_WAIT_SECONDS, TYPING_PAUSE_SECONDS, InputQueue
 from etcdtui.ui.widgets.key_debounce import DEBOUNCE_SECONDS
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app, in_tier, send_key_burst
+from tests.support.ui.timers import CLOCK, handle_messages
+
+DROPPED = "your last keys were ignored"
 
 
 def make_question() -> QuestionScreen:
@@ -84,6 +87,51 @@ async def test_continued_typing_does_not_start_a_plan_that_just_appeared() -> No
         driver.time[0] += 1.1 * DEBOUNCE_SECONDS
         await driver.pilot.press("enter")
         await driver.wait_until(lambda: driver.procedures.started)
+
+
+async def test_late_keys_are_dropped_with_everything_up_to_the_next_pause() -> None:
+    async with drive_app() as driver:
+        send_key_burst(driver.app, ":")
+        CLOCK.now += MAX_WAIT_SECONDS
+        for key in "backq":  # without the colon, these would open a plan and quit
+            await handle_messages()
+            CLOCK.now += 0.8 * TYPING_PAUSE_SECONDS
+            send_key_burst(driver.app, key)
+        await driver.wait_for_text(DROPPED)
+        assert driver.app.is_running and driver.screen_name == "DashboardScreen"
+        CLOCK.now += TYPING_PAUSE_SECONDS
+        await driver.press("question_mark")
+        assert driver.screen_name == "HelpScreen"
+
+
+@pytest.mark.parametrize(("lag", "is_dropped"), [(0.5, False), (1.5, True)])
+async def test_esc_drops_the_keys_before_it_only_if_the_screen_lags(lag: float, is_dropped: bool) -> None:
+    async with drive_app() as driver:
+        send_key_burst(driver.app, "jj3?")
+        driver.app.post_message(events.Key("escape", None))
+        CLOCK.now += lag
+        await driver.settle()
+        assert driver.screen_name == "DashboardScreen"
+        assert (DROPPED in driver.words) is is_dropped
+        assert driver.app.dashboard.backups.has_focus_within is not is_dropped
+
+
+async def test_late_text_reaches_its_field_but_a_late_enter_does_not() -> None:
+    async with drive_app() as driver:
+        await driver.press("colon")
+        send_key_burst(driver.app, "back")
+        driver.app.post_message(events.Paste("up"))
+        send_key_burst(driver.app, "\r")
+        CLOCK.now += MAX_WAIT_SECONDS
+        await driver.settle()
+        assert driver.app.focused.value == "backup" and DROPPED in driver.words
+
+
+async def test_log_names_the_key_that_quit(caplog) -> None:
+    caplog.set_level("INFO", "etcdtui")
+    async with drive_app() as driver:
+        await driver.run_command("quit")
+    assert "because the user quit with the key enter on CommandLineScreen" in caplog.text
 
 
 HOSTILE_PASTE = "\r\n\x1b[2J\x1b]0;owned\x07 [/red] \u202egnp\nrm -rf /\n" + "x" * 5000

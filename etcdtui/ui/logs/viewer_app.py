@@ -39,7 +39,7 @@ class LogViewerApp(TerminalApp):
 
     async def action_back(self) -> None:
         if isinstance(self.screen, LogScreen):
-            self.exit()
+            self.exit_on_request()
         else:
             self.pop_screen()
 

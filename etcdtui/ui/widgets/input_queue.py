@@ -2,11 +2,15 @@
 
 Textual sends a key to the widget that has the focus on arrival, although the keys before it may still open
 a screen or move the focus. So each key waits here until the previous one has taken effect.
+
+A key that has waited too long was meant for a screen that is long gone. It is dropped, and so is all input
+until the user pauses, because the rest of a word would act as commands.
 """
 
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -15,11 +19,24 @@ from textual import events
 from textual.app import App
 from textual.message import Message
 from textual.message_pump import MessagePump
+from textual.widgets import Input
+
+log = logging.getLogger(__name__)
 
 UserInput = events.Key | events.Paste
+LEAVING_KEYS = ("escape", "ctrl+c", "ctrl+q")
 SETTLED_ROUNDS = 2  # one for the key, and one for the message that its action posts
 REPAINT_SECONDS = 0.04  # following a key takes time, so its repaint comes first unless another key waits
 HANDLER_TIMEOUT = 5.0  # seconds; a widget that hangs must not take the keyboard with it
+MAX_WAIT_SECONDS = 5.0
+MAX_WAIT_BEFORE_ESC_SECONDS = 1.0  # not zero, or Esc would undo the keys of someone who merely types fast
+TYPING_PAUSE_SECONDS = 1.0
+NOTICE_SECONDS = 8.0
+DROPPED_KEYS_NOTICE = "The screen fell behind, so your last keys were ignored. Pause, then type them again."
+
+
+def is_leaving_key(event: UserInput) -> bool:
+    return isinstance(event, events.Key) and event.key in LEAVING_KEYS
 
 
 class InputQueue:
@@ -31,14 +48,20 @@ class InputQueue:
         self._arrived = asyncio.Event()
         self._settling: asyncio.Task[None] | None = None
         self._discarded_before = float("-inf")
+        self._dropping_until = float("-inf")
+        self._notice_shown_until = float("-inf")
         self._idle_callbacks: list[Callable[[], None]] = []
 
     async def add(self, event: UserInput) -> None:
-        if event.time >= self._discarded_before:
-            self._waiting.append(event)
-            self._arrived.set()
-            if self._settling is None:
-                await self._deliver_next()
+        if event.time < self._discarded_before:
+            return
+        if event.time < self._dropping_until and not is_leaving_key(event):
+            self._drop_until_pause()
+            return
+        self._waiting.append(event)
+        self._arrived.set()
+        if self._settling is None:
+            await self._deliver_next()
 
     def put_first(self, event: UserInput) -> None:
         self._waiting.appendleft(event)
@@ -62,17 +85,38 @@ class InputQueue:
 
     async def _deliver_next(self) -> None:
         self._settling = None
+        if self._waiting and self._app.screen_stack and self._is_overdue(self._waiting[0]):
+            self._waiting = deque(filter(is_leaving_key, self._waiting))
+            self._drop_until_pause()
         if not self._waiting:
             self._run_idle_callbacks()
             return
-        is_text = self._is_text_for_field(self._waiting[0])
+        is_text = self.is_text_for_field(self._waiting[0])
         await self._deliver(self._waiting.popleft())
         # Characters for a field do not move the focus, so they need not wait for each other.
-        while is_text and self._waiting and self._is_text_for_field(self._waiting[0]):
+        while is_text and self._waiting and self.is_text_for_field(self._waiting[0]):
             await self._deliver(self._waiting.popleft())
         self._settling = asyncio.create_task(self._wait_for_effect())
 
-    def _is_text_for_field(self, event: UserInput) -> bool:
+    def _is_overdue(self, event: UserInput) -> bool:
+        waited = Message().time - event.time
+        if waited < MAX_WAIT_BEFORE_ESC_SECONDS or is_leaving_key(event):
+            return False
+        if any(map(is_leaving_key, self._waiting)):
+            return True
+        # Late text does no harm in a field, and a phrase needs all of its letters.
+        is_pasted_text = isinstance(event, events.Paste) and isinstance(self._app.focused, Input)
+        return waited >= MAX_WAIT_SECONDS and not (is_pasted_text or self.is_text_for_field(event))
+
+    def _drop_until_pause(self) -> None:
+        now = Message().time
+        self._dropping_until = now + TYPING_PAUSE_SECONDS
+        if now >= self._notice_shown_until:
+            self._notice_shown_until = now + NOTICE_SECONDS
+            log.info("dropping keys, because the screen fell behind")
+            self._app.notify(DROPPED_KEYS_NOTICE, severity="warning", timeout=NOTICE_SECONDS)
+
+    def is_text_for_field(self, event: UserInput) -> bool:
         focused = self._app.focused if self._app.screen_stack else None
         if focused is None or not isinstance(event, events.Key):
             return False
