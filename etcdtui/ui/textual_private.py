@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import lru_cache
 from typing import Any, TextIO
 
 from rich.style import Style
+from textual._styles_cache import StylesCache
 from textual.app import App
 from textual.geometry import Region, Size
 from textual.screen import Screen
@@ -16,6 +18,12 @@ from textual.widget import Widget
 from textual.widgets._toast import Toast
 
 MAX_TOAST_ROWS = 4  # must match max-height in app.tcss
+
+# Textual caches this method for each instance, although it uses none. That would keep the painted lines of
+# the last 1,024 widgets alive, long after their screens have closed.
+StylesCache.get_inner_outer = classmethod(  # type: ignore[method-assign, assignment]
+    lru_cache(1024)(StylesCache.get_inner_outer.__wrapped__)
+)
 
 
 class QuietApp(App[None]):

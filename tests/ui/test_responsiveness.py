@@ -9,6 +9,7 @@ import threading
 from dataclasses import replace
 
 import pytest
+from textual._styles_cache import StylesCache
 from textual.widget import Widget
 
 from etcdtui.ui.app import EtcdTui
@@ -131,16 +132,18 @@ async def test_cached_lines_equal_a_full_repaint_after_changes_of_view_focus_and
         assert_caches_are_current()
 
 
-async def test_widgets_of_closed_screens_are_garbage_collected() -> None:
+async def test_widgets_and_painted_lines_of_closed_screens_are_garbage_collected() -> None:
     def count_widgets() -> int:
         gc.collect()
-        return sum(isinstance(thing, Widget) for thing in gc.get_objects())
+        return sum(isinstance(thing, Widget | StylesCache) for thing in gc.get_objects())
 
     async with drive_app() as driver:
-        await driver.press("2", "1", "question_mark", "escape")
+        await driver.press("2", "1", "question_mark")
+        await driver.press("escape")
         before = count_widgets()
         for _ in range(10):
-            await driver.press("2", "1", "question_mark", "escape")
+            await driver.press("2", "1", "question_mark")  # which paints the help
+            await driver.press("escape")
         assert count_widgets() <= before
 
 
