@@ -302,6 +302,7 @@ class EtcdTui(AppActions, TerminalApp):
     @on(ProcedureUpdated)
     def _apply_procedure_events(self) -> None:
         if self.screen_stack and self.controller.apply_queued_events():
+            self._update_visible_screens()  # a question about the run closes
             self.guard_prompts.schedule_check()
 
     @on(CallFinished)

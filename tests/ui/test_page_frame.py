@@ -144,11 +144,34 @@ async def test_enter_on_a_result_opens_the_next_plan_and_escape_returns_to_the_r
         assert "Replace" not in driver.text
 
 
-async def test_result_offers_the_backup_that_its_run_advises() -> None:
+@pytest.mark.parametrize(
+    ("make_view", "is_backup_next", "offer"),
+    [
+        (fakes.make_healthy_view, True, "⏎ Take a backup"),
+        (fakes.make_slow_disk_view, True, "⏎ Take a backup"),
+        (fakes.make_slow_disk_view, False, ""),
+        (fakes.make_member_down_view, True, "⏎ Diagnose masternode3"),
+    ],
+)
+async def test_result_offers_its_own_task_unless_a_member_has_failed(
+    make_view, is_backup_next, offer
+) -> None:
+    async with drive_app(make_view()) as driver:
+        await driver.start_plan()
+        await driver.emit([Finished(Ending.DONE, "Replaced.", is_backup_next=is_backup_next)])
+        assert offer in driver.text if offer else not {"⏎", "→"} & set(driver.text)
+
+
+@pytest.mark.parametrize("keys", [("ctrl+c",), ("c", "ctrl+c")])
+async def test_questions_about_a_run_close_when_it_ends(keys: tuple[str, ...]) -> None:
     async with drive_app() as driver:
         await driver.start_plan()
-        await driver.emit([Finished(Ending.DONE, "Replaced.", is_backup_next=True)])
-        assert "⏎ Take a backup" in driver.text
+        await driver.emit(fakes.make_events_until_gate())
+        await driver.press(*keys)
+        assert "is still running" in driver.words
+        await driver.emit([Finished(Ending.DONE, "Replaced.")])
+        assert driver.app.is_running and driver.screen_name == "ProcedureScreen"
+        assert driver.answers == []
 
 
 async def test_failed_run_offers_no_next_plan() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
@@ -14,6 +14,7 @@ from textual.widgets import Button
 
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line, plain_line
+from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.dialog import Dialog, DialogBody
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 
@@ -31,7 +32,10 @@ class AnswerOption:
 
 
 class QuestionScreen(DebouncedDialog[str | None]):
-    """Returns the name of the chosen option, or None on Esc, which is the key of the option that declines."""
+    """Returns the name of the chosen option, or None on Esc, which is the key of the option that declines.
+
+    It also closes with None once ``is_relevant`` returns False.
+    """
 
     AUTO_FOCUS = "Button"
     HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (SIDE_BY_SIDE_MIN_COLUMNS, "-normal")]  # noqa: RUF012
@@ -48,10 +52,16 @@ class QuestionScreen(DebouncedDialog[str | None]):
         options: Sequence[AnswerOption],
         details: Sequence[str] = (),
         title: str = "Are you sure?",
+        is_relevant: Callable[[], bool] = lambda: True,
     ) -> None:
         super().__init__()
         self.heading = title
         self.question, self.messages, self.options, self.details = question, messages, options, details
+        self._is_relevant = is_relevant
+
+    def show_state(self, state: ScreenState) -> None:
+        if not self._is_relevant():
+            self.dismiss(None)
 
     @property
     def reserved_lines(self) -> int:

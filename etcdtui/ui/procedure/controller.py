@@ -165,6 +165,7 @@ class ProcedureController:
                 AnswerOption("pause", "p", "Pause and plan the repair"),
             ),
             title=f"Pause the {noun}?",
+            is_relevant=partial(self._can_pause, run),
         )
         self.app.push_screen(question, handle_choice)
 
@@ -304,6 +305,7 @@ class ProcedureController:
                     AnswerOption("leave", "Q", "Quit anyway", dangerous=True),
                 ),
                 title=QUIT_TITLE,
+                is_relevant=lambda: self.is_running,
             ),
             lambda choice: quit_app() if choice == "leave" else None,
         )

@@ -110,7 +110,13 @@ class QuorumGuardPrompts:
         else:
             is_default = user_requested and is_reminder_due(reminder, view)  # Enter chooses the first option
             options.insert(0 if is_default else 1, AnswerOption("turn-on", "p", "Turn on now…"))
-        question = QuestionScreen(reminder.describe(view.now), messages, options, title="Quorum guard")
+        question = QuestionScreen(
+            reminder.describe(view.now),
+            messages,
+            options,
+            title="Quorum guard",
+            is_relevant=lambda: not is_guard_back_on(reminder, self.app.cluster.view()),
+        )
 
         def handle_choice(choice: str | None) -> None:
             if choice == "turn-on":

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from etcdtui.advice_text import Advice, list_commands
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.step_text import list_step_details
+from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.planning.node_maintenance import describe_refused_members
 from etcdtui.procedures.run_outcome import choose_step_after_run
@@ -54,10 +55,17 @@ def _find_next_step(run: DisplayedRun, state: ScreenState | None) -> NextStep | 
     if run.finished.ending is not Ending.DONE or (run.end and run.end.needs.stores):
         own_step = choose_step_after_run(run.end, state.view) if run.end else None
         return None if own_step is None or own_step.kind is NextStepKind.NONE else own_step
-    step = next(iter(state.assessment.next_steps), None)
+    step = next((step for step in state.assessment.next_steps if not _can_wait(step, state)), None)
     if step is None and run.finished.is_backup_next:
         return NextStep(NextStepKind.BACKUP, "Take a backup.")
     return None if step is None or step.problem == FindingCode.LOCK_HELD else step
+
+
+def _can_wait(step: NextStep, state: ScreenState) -> bool:
+    """A member that works but is slow, or is yet to be examined, must not displace the run's own task."""
+    is_voting = any(row.is_voting and row.member.id == step.member_id for row in state.health.members)
+    is_only_suspicion = step.kind is NextStepKind.DIAGNOSE or has_trait(step.problem, Trait.SLOW)
+    return is_voting and is_only_suspicion
 
 
 def find_next_plan(run: DisplayedRun, state: ScreenState | None) -> NextPlan | None:

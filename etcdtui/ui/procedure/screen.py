@@ -451,6 +451,7 @@ class ProcedureScreen(BasePage):
                     AnswerOption("cancel", "c", f"Stop the {noun}", dangerous=True),
                 ),
                 title="Stop",
+                is_relevant=lambda: self.run.is_running,
             ),
             handle_choice,
         )
