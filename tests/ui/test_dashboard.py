@@ -32,6 +32,7 @@ from etcdtui.ui.backups.backup_text import render_summary
 from etcdtui.ui.dashboard.events import list_recent_events
 from etcdtui.ui.dashboard.header import MAX_CONNECTING_SECONDS, is_connecting
 from etcdtui.ui.dashboard.latency import render_latency_table
+from etcdtui.ui.dashboard.layout import HOLD_SECONDS
 from etcdtui.ui.graphs.plot import get_member_style
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
@@ -344,6 +345,7 @@ def test_event_names_the_cause_that_was_found_later_at_the_time_of_the_fault() -
 async def test_small_terminal_shows_the_last_failure_that_came_and_went() -> None:
     async with drive_app(size=(80, 24)) as driver:
         await driver.show_view(replace(fakes.make_member_down_view(), now=fakes.NOW + 1))
+        driver.time[0] += HOLD_SECONDS
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
         assert "Earlier: 07:00:01 ✗ masternode3" in driver.text and "TAKEN" in driver.text
         await driver.press("6")
@@ -573,3 +575,17 @@ async def test_empty_backups_pane_invites_no_backup_without_quorum():
     )
     async with drive_app(replace(view, hosts=hosts, locations=())) as driver:
         assert driver.app.dashboard.backups.empty_text.endswith("A new one needs quorum.")
+
+
+async def test_panes_stay_in_place_while_a_fault_comes_and_goes() -> None:
+    async with drive_app(size=(120, 36)) as driver:
+        healthy_areas = driver.app.dashboard._areas
+        await driver.show_view(fakes.make_member_down_view())
+        fault_areas = driver.app.dashboard._areas
+        assert fault_areas != healthy_areas
+        for view in (fakes.make_healthy_view(), fakes.make_member_down_view(), fakes.make_healthy_view()):
+            await driver.show_view(view)
+            assert driver.app.dashboard._areas == fault_areas
+        driver.time[0] += HOLD_SECONDS
+        await driver.show_view(fakes.make_healthy_view())
+        assert driver.app.dashboard._areas != fault_areas and driver.text.count("5 Graphs") == 1

@@ -15,9 +15,9 @@ _TAB_TITLES = {**PANE_TITLES, EVENTS: "6 Events"}  # All of them must fit into 8
 
 
 def make_title_with_tabs(pane: int, hidden_panes: Collection[int]) -> Content:
-    """Return a pane's title among those of the hidden panes, which a click opens."""
+    """Return a pane's own title, followed by those of the hidden panes, which a click opens."""
     titles = []
-    for number in sorted({pane, *hidden_panes}):
+    for number in (pane, *sorted(hidden_panes)):
         is_brief = number != pane or len(hidden_panes) == len(PANE_TITLES) - 1
         title = Content(_TAB_TITLES[number] if is_brief else PANE_TITLES[number])
         if number != pane:

@@ -7,7 +7,7 @@ They are placed from the top in the order of their numbers.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS, EVENTS, DETAIL = 1, 2, 3, 4, 5, 6, 7
@@ -38,6 +38,18 @@ MIN_EVENT_LINES, FAULT_EVENT_LINES, PREFERRED_EVENT_LINES = 2, 6, 12
 MIN_BACKUP_ROWS, PREFERRED_BACKUP_ROWS = 3, 10
 MIN_FINDING_LINES = 1
 MAX_RESERVED_FINDING_LINES = 8  # more urgent lines than these push out the graphs, but no other pane
+HOLD_SECONDS = 30.0
+# These follow the findings, which come and go in an incident. The rows of the tables do not.
+_HELD_FIELDS = (
+    "finding_lines",
+    "urgent_lines",
+    "narrow_finding_lines",
+    "event_lines",
+    "narrow_event_lines",
+    "fault_detail_lines",
+    "has_failed_member",
+    "has_past_fault",
+)
 
 
 class PaneArea(NamedTuple):
@@ -71,6 +83,32 @@ class PaneContents:
     empty_panes: tuple[int, ...] = ()  # shown only while they are selected
     has_failed_member: bool = False  # the findings and the detail then matter more than the graphs
     has_past_fault: bool = False  # the events then get the spare lines, and beside a failed member come first
+
+
+class RecentContents:
+    """Keeps the panes from moving back and forth: they get room at once, but give it up only later."""
+
+    def __init__(self) -> None:
+        self._seen_at: dict[PaneContents, float] = {}
+        self._width = 0
+
+    def record(self, contents: PaneContents, width: int, now: float) -> None:
+        self._seen_at = self._select_recent(width, now) | {contents: now}
+        self._width = width
+
+    def _select_recent(self, width: int, now: float) -> dict[PaneContents, float]:
+        earlier = self._seen_at if width == self._width else {}
+        return {seen: at for seen, at in earlier.items() if now - at < HOLD_SECONDS}
+
+    def widen(self, contents: PaneContents, width: int, now: float) -> PaneContents:
+        """Return the most that each pane has recently needed at this width."""
+        recent = [contents, *self._select_recent(width, now)]
+        peaks = {name: max(getattr(seen, name) for seen in recent) for name in _HELD_FIELDS}
+        # The events stay once they have appeared. The other panes stay away while their data is patchy.
+        empty_panes = {pane for seen in recent for pane in seen.empty_panes}
+        if any(EVENTS not in seen.empty_panes for seen in recent):
+            empty_panes.discard(EVENTS)
+        return replace(contents, **peaks, empty_panes=tuple(sorted(empty_panes)))
 
 
 def calculate_stack_width(screen_width: int, backup_columns: int = 0) -> int:

@@ -52,6 +52,7 @@ from etcdtui.ui.dashboard.layout import (
     TABLE_FRAME_LINES,
     PaneArea,
     PaneContents,
+    RecentContents,
     arrange_panes,
     calculate_guaranteed_width,
     calculate_stack_width,
@@ -124,6 +125,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self._selected_pane = FINDINGS  # the stacked pane that is shown even if only one fits
         self._maximised_pane = 0  # 0 if no pane is maximised
         self._areas: dict[int, PaneArea] = {}
+        self._recent_contents = RecentContents()
         self._subtitles: dict[Widget, Content] = {}
         self._footer_keys: Sequence[KeyHint] = ()
         self._footer_focus: Widget | None = None  # it matters because the filter takes keys from the app
@@ -163,8 +165,14 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self.findings.short_names = state.short_names
         self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
         self.latency.show_latencies(state.health, state.view.now, is_measured=state.view.host_gap is None)
-        self._show_events(state, is_open=self._get_focused_pane_number() == EVENTS)
-        self._rearrange_panes()
+        earlier_areas, are_events_open = self._areas, self._get_focused_pane_number() == EVENTS
+        self._show_events(state, is_open=are_events_open)
+        contents = self._rearrange_panes()
+        if self._areas != earlier_areas:  # the events leave out the findings that are visible now
+            self._show_events(state, is_open=are_events_open)
+            contents = self._rearrange_panes()
+        if not (state.is_connecting or self._maximised_pane or state.health.level is HealthLevel.UNKNOWN):
+            self._recent_contents.record(contents, self.app.size.width, self.app.clock())
         self._follow_selection()
         self._update_graphs(state)
         if not self._is_verdict_drawn and not state.is_connecting:
@@ -491,12 +499,13 @@ class DashboardScreen(BaseScreen, CachedWidget):
         width = pane_width - TEXT_MARGIN_COLUMNS
         return max((count_node_lines(state, node, width) for node in nodes), default=0)
 
-    def _rearrange_panes(self) -> None:
-        """Choose the layout for the current size and content, and apply it if it has changed."""
+    def _rearrange_panes(self) -> PaneContents:
+        """Apply the layout for the current size and the recent contents, and return the present contents."""
         width, height = self.app.size
         bar_lines = max(1, len(self.header.lines)) + len(self.banner.lines) + len(self.run_bar.lines)
         height -= bar_lines + self.filter_input.display + 1  # and the footer
-        contents = self._measure_contents(width)
+        present_contents = self._measure_contents(width)
+        contents = self._recent_contents.widen(present_contents, width, self.app.clock())
         maximised = self._maximised_pane
         arrange = partial(
             arrange_panes, selected=self._selected_pane, maximised=maximised, notice_lines=self.notice_rows
@@ -514,6 +523,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
                 None if maximised else calculate_guaranteed_width(width) - TABLE_MARGIN_COLUMNS
             )
             self._follow_selection()
+        return present_contents
 
     def _place_panes(self, areas: dict[int, PaneArea]) -> None:
         self._areas = areas
