@@ -22,7 +22,7 @@ MAX_TOAST_ROWS = 4  # must match max-height in app.tcss
 # Textual caches this method for each instance, although it uses none. That would keep the painted lines of
 # the last 1,024 widgets alive, long after their screens have closed.
 StylesCache.get_inner_outer = classmethod(  # type: ignore[method-assign, assignment]
-    lru_cache(1024)(StylesCache.get_inner_outer.__wrapped__)
+    lru_cache(1024)(StylesCache.get_inner_outer.__wrapped__)  # type: ignore[arg-type]
 )
 
 
