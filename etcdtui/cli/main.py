@@ -13,7 +13,6 @@ import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import ExitStack
 from importlib import import_module
-from itertools import groupby
 
 from etcdtui import __version__
 from etcdtui.advice_text import Advice
@@ -40,38 +39,48 @@ from etcdtui.text import sanitize
 
 EXIT_INTERRUPTED = 130  # the exit code that shells use for Ctrl-C
 EXIT_BROKEN_PIPE = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
-COMMANDS: Mapping[str, tuple[str, str]] = {
-    "status": ("health.status", "show the cluster's health, members and findings"),
-    "diagnose": ("health.diagnose", "find out why a member is down or slow"),
-    "logs": ("logs.command", "show the members' logs, or a summary of their warnings"),
-    "gather": ("gather", "save one archive for a support case or a colleague"),
-    "init": ("setup.command", "add a cluster to clusters.toml, or print a nightly backup"),
-    "doctor": ("doctor", "check that backup, repair and restore would work"),
-    "backup": ("backup.backups", "take and verify a backup, and copy it off the cluster"),
-    "backups": ("backup.backups", "list the backups in every location"),
-    "prune": ("backup.backups", "remove old backups according to your retention rules"),
-    "verify": ("backup.verify", "verify the files of a backup byte by byte"),
-    "space": ("space", "show what takes up space in the database or a backup"),
-    "extract": ("extract", "print objects from a backup as YAML or JSON"),
-    "maintenance": ("maintenance.command", "check or prepare a node for a reboot, or reboot all"),
-    "fetch": ("backup.fetch", "download a backup from a store"),
-    "rehearse": ("backup.rehearse", "test a backup by restoring it into a temporary etcd"),
-    "defrag": ("procedure", "defragment the members one at a time"),
-    "fix": ("procedure", "repair a member in place"),
-    "replace": ("replace", "show the plan to replace a node or its member"),
-    "recover": ("recover", "recover a deleted namespace or object from a backup"),
-    "restore": ("restore", "show whether a restore is needed, and its plan"),
-    "resume": ("resume", "continue an interrupted procedure"),
-    "journal": ("journal", "show what was done, when and by whom"),
-    "demo": ("demo", "try etcdtui on a simulated cluster with real etcd"),
-    "lab": ("demo", "run the demo cluster without the dashboard"),
-    "completion": ("completion", "print a completion script for bash or zsh"),
-    "help": ("manual", "read the manual"),
+COMMANDS_BY_JOB: Mapping[str, Mapping[str, tuple[str, str]]] = {
+    "find out what is wrong": {
+        "status": ("health.status", "show the cluster's health, members and findings"),
+        "diagnose": ("health.diagnose", "find out why a member is down or slow"),
+        "logs": ("logs.command", "show the members' logs, or a summary of their warnings"),
+        "space": ("space", "show what takes up space in the database or a backup"),
+        "gather": ("gather", "save one archive for a support case or a colleague"),
+    },
+    "repair and maintain": {
+        "fix": ("procedure", "repair a member in place"),
+        "replace": ("replace", "show the plan to replace a node or its member"),
+        "defrag": ("procedure", "defragment the members one at a time"),
+        "maintenance": ("maintenance.command", "check or prepare a node for a reboot, or reboot all"),
+    },
+    "get data back": {
+        "recover": ("recover", "recover a deleted namespace or object from a backup"),
+        "extract": ("extract", "print objects from a backup as YAML or JSON"),
+        "restore": ("restore", "show whether a restore is needed, and its plan"),
+    },
+    "back up": {
+        "backup": ("backup.backups", "take and verify a backup, and copy it off the cluster"),
+        "backups": ("backup.backups", "list the backups in every location"),
+        "fetch": ("backup.fetch", "download a backup from a store"),
+        "verify": ("backup.verify", "verify the files of a backup byte by byte"),
+        "rehearse": ("backup.rehearse", "test a backup by restoring it into a temporary etcd"),
+        "prune": ("backup.backups", "remove old backups according to your retention rules"),
+    },
+    "review or continue a procedure": {
+        "journal": ("journal", "show what was done, when and by whom"),
+        "resume": ("resume", "continue an interrupted procedure"),
+    },
+    "set up and learn": {
+        "init": ("setup.command", "add a cluster to clusters.toml, or print a nightly backup"),
+        "doctor": ("doctor", "check that backup, repair and restore would work"),
+        "completion": ("completion", "print a completion script for bash or zsh"),
+        "demo": ("demo", "try etcdtui on a simulated cluster with real etcd"),
+        "lab": ("demo", "run the demo cluster without the dashboard"),
+        "help": ("manual", "read the manual"),
+    },
 }
-"""The module and summary of each command, in the order of the help.
-
-A module is only imported when one of its commands is used. Commands of the same module must be adjacent.
-"""
+"""The module and summary of each command. A module is only imported when one of its commands is used."""
+COMMANDS = {name: entry for commands in COMMANDS_BY_JOB.values() for name, entry in commands.items()}
 
 log = logging.getLogger(__name__)
 # Without a handler logging would print errors over the screen.
@@ -175,18 +184,24 @@ def build_parser(args: Collection[str] = COMMANDS) -> Parser:
             "etcdtui status                   # print the cluster's health",
             "etcdtui help                     # read the manual",
         ),
+        _format_command_list(),
     )
     parser.add_argument("--version", action="version", version=f"etcdtui {__version__}")
     parser.add_argument("--no-mouse", action="store_true", help="do not capture the mouse")
     add_log_option(parser)
     parser.set_defaults(run=dashboard.run_dashboard, error_exit_code=EXIT_ERROR)
     commands = Commands(parser, {name: summary for name, (_, summary) in COMMANDS.items()}, build_parser)
-    module_by_command = {name: module for name, (module, _) in COMMANDS.items()}
-    needed_modules = {module_by_command[arg] for arg in args if arg in COMMANDS}
-    for module, names in groupby(COMMANDS, lambda name: module_by_command[name]):
-        if module in needed_modules:
-            import_module(f"etcdtui.cli.{module}").register(commands, shared_options)
-        else:
-            for name in names:
-                commands.add_summary(name)
+    needed_modules = {module for name, (module, _) in COMMANDS.items() if name in args}
+    for module in sorted(needed_modules):
+        import_module(f"etcdtui.cli.{module}").register(commands, shared_options)
+    for name, (module, _) in COMMANDS.items():
+        if module not in needed_modules:
+            commands.add_name(name)
     return parser
+
+
+def _format_command_list() -> str:
+    return "\n\n".join(
+        "\n".join([f"{job}:", *(f"  {name:<13}{summary}" for name, (_, summary) in commands.items())])
+        for job, commands in COMMANDS_BY_JOB.items()
+    )

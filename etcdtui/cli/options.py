@@ -107,11 +107,12 @@ def find_close_matches(word: str, choices: Sequence[str]) -> list[str]:
     return completions or difflib.get_close_matches(word, choices, n=1, cutoff=MIN_SUGGESTION_SIMILARITY)
 
 
-def format_introduction(description: str, examples: Sequence[str]) -> str:
+def format_introduction(description: str, examples: Sequence[str], command_list: str = "") -> str:
     """Format the opening of a help text: what the command does, and how to call it."""
     lines = [
         *textwrap.wrap(description, HELP_WIDTH, break_on_hyphens=False),
         "",
+        *((command_list, "") if command_list else ()),
         "examples:" if len(examples) > 1 else "example:",
         *(f"  {example}" for example in examples),
     ]
@@ -127,13 +128,14 @@ def _format_exit_codes(codes: Mapping[int, str]) -> str:
 class Commands:
     """Adds commands to a parser.
 
-    ``summaries`` has each command's line in ``etcdtui --help``. ``build_all`` builds a parser in which every
-    command has its options.
+    ``summaries`` describes each command for a shell's completion. ``build_all`` builds a parser in which
+    every command has its options.
     """
 
     def __init__(self, parser: Parser, summaries: Mapping[str, str], build_all: Callable[[], Parser]) -> None:
         self.build_all = build_all
         self._parsers = parser.add_subparsers(title="commands", metavar="COMMAND")
+        parser._action_groups.pop()  # argparse cannot group commands, so the introduction lists them
         parser.commands = self._parsers.choices
         self._summaries = summaries
 
@@ -162,9 +164,9 @@ class Commands:
         add_log_option(command)
         return command
 
-    def add_summary(self, name: str) -> None:
-        """Add a command that only has to appear in the help, because it is not the one being run."""
-        self._parsers.add_parser(name, help=self._summaries[name], add_help=False)
+    def add_name(self, name: str) -> None:
+        """Add a command that is not the one being run, so that it can be suggested for a mistyped one."""
+        self._parsers.add_parser(name, add_help=False)
 
 
 def add_log_option(parser: argparse.ArgumentParser) -> None:

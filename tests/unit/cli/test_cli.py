@@ -104,6 +104,16 @@ def test_help_replaces_characters_that_the_terminal_cannot_encode(monkeypatch):
     assert b"?list? names them all" in stdout.getvalue()
 
 
+def test_help_lists_every_command_once_under_its_job_before_the_options(capsys):
+    assert run_cli("--help") == 0
+    output = capsys.readouterr().out
+    _, *groups = output.partition("\n\nexamples:")[0].split("\n\n")
+    names = {job: [row.split()[0] for row in rows] for job, *rows in map(str.splitlines, groups)}
+    assert names["get data back:"] == ["recover", "extract", "restore"]
+    assert sorted(name for group in names.values() for name in group) == sorted(main.build_parser().commands)
+    assert output.count("repair a member in place") == 1 and max(map(len, output.splitlines())) < 80
+
+
 def test_status_fails_immediately_without_hosts_or_a_kubeconfig(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr("etcdtui.monitoring.readiness.CONFIRMATION_SECONDS", 0)
