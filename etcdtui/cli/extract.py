@@ -73,6 +73,7 @@ def _run_extract_command(options: argparse.Namespace) -> int:
     """Verify the backup, write the selected objects, report what was left out, and return the exit code."""
     from etcdtui.etcd.snapshot.contents import SnapshotReader
     from etcdtui.openshift.objects.extraction import Extraction, ExtractionRequest
+    from etcdtui.openshift.objects.selectors import suggest_names
 
     _check_output_is_safe(options.file, options.with_secrets)
     request = ExtractionRequest(
@@ -98,8 +99,12 @@ def _run_extract_command(options: argparse.Namespace) -> int:
                 _write_file(extraction, options.file)
             else:
                 _write_standard_output(extraction, snapshot)
-    report = extraction.report
-    for note in _list_notes(report, options):
+        report, suggestion = extraction.report, ""
+        if not report.selected_count:
+            suggestion = suggest_names(
+                snapshot, backup.find_resources_file(), options.what, options.namespace
+            )
+    for note in _list_notes(report, options, suggestion):
         print_wrapped(Advice("etcdtui:", sanitize(note, 2000)), sys.stderr)
     return EXIT_COMPLETE if report.document_count and not report.omissions else EXIT_INCOMPLETE
 
@@ -192,12 +197,14 @@ def _suggest_listing(backup: str) -> str:
     return Advice("To list its kinds and namespaces, run:", format_cli_command("verify --contents", backup))
 
 
-def _list_notes(report: ExtractionReport, options: argparse.Namespace) -> Iterator[str]:
+def _list_notes(report: ExtractionReport, options: argparse.Namespace, suggestion: str) -> Iterator[str]:
     """Yield the notes for standard error: what was written, masked or left out."""
     if not report.selected_count:
         in_namespace = f" in the namespace {options.namespace}" if options.namespace else ""
         wanted = options.what or "object"
-        yield Advice(f"This backup has no {wanted}{in_namespace}.", _suggest_listing(options.backup))
+        yield Advice(
+            f"This backup has no {wanted}{in_namespace}.", suggestion, _suggest_listing(options.backup)
+        )
     if report.document_count and options.file:
         yield f"Wrote {format_large_count(report.document_count, 'object')} to {options.file}."
     if report.unselected_kinds:

@@ -136,8 +136,10 @@ async def test_recovery_is_planned_for_a_deleted_namespace_a_group_or_the_marked
     async with list_deleted(cluster) as driver:
         assert_frame(driver.app, "deleted-80x24")
         assert await press_to_plan(driver, "n") == RecoverRequest(NEW_STAMP, "shop")
-        assert await press_to_plan(driver, "r") == RecoverRequest(NEW_STAMP, keys=(SETTINGS, THEME))
-        await driver.press("space", "space", "g", "enter", "space")
+        assert await press_to_plan(driver, "r") == RecoverRequest(
+            NEW_STAMP, keys=(SETTINGS, THEME, NAMESPACE)
+        )
+        await driver.press("space", "enter", "space")
         assert_frame(driver.app, "deleted-marked-80x24")
         assert await press_to_plan(driver, "r") == RecoverRequest(NEW_STAMP, keys=(THEME, NAMESPACE))
 

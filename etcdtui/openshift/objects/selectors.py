@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -23,7 +23,8 @@ from etcdtui.openshift.objects.kinds import BUILT_IN_KINDS, DEFINITIONS, KindNam
 from etcdtui.openshift.objects.wire import Undecodable
 from etcdtui.text import sanitize
 
-MAX_SUGGESTED_KINDS: Final = 3
+MAX_SUGGESTIONS: Final = 3
+MIN_SIMILARITY: Final = 0.7
 _VERSION_PATTERN: Final = re.compile(r"v\d+((alpha|beta)\d+)?(\.|$)")
 # Other names for built-in groups: those of the core group, a former group, and OpenShift's view of RBAC.
 _GROUP_ALIASES: Final = ("", "core", "extensions", "authorization.openshift.io")
@@ -62,6 +63,38 @@ def resolve_selector(
         for entry in contents.iter_live_keys():
             resolver.add_key(entry, parse_object_name(entry.text))
         return resolver.resolve()
+
+
+def suggest_names(snapshot: Path, resources: Path | None, selector: str, namespace: str) -> str:
+    """Return "Did you mean …?" for a namespace or an object's name that a verified snapshot lacks, or "".
+
+    This lists all keys, so call it only after nothing has matched. Raises like ``resolve_selector``.
+    """
+    resource, _, wanted_name = selector.partition("/")
+    is_in_scope = make_namespace_filter(namespace)
+    whole_kind = resolve_selector(snapshot, resources, resource, is_in_scope) if wanted_name else None
+    namespaces, object_names = set[str](), set[str]()
+    with SnapshotReader(snapshot) as contents:
+        for entry in contents.iter_live_keys():
+            name = parse_object_name(entry.text)
+            namespaces.add(name.namespace)
+            if whole_kind and whole_kind.matches(name) and is_in_scope(name):
+                object_names.add(name.name)
+    if namespace and namespace not in namespaces:
+        return _format_suggestions(_find_similar_names(namespace, namespaces))
+    return _format_suggestions(_find_similar_names(wanted_name, object_names))
+
+
+def _find_similar_names(wanted: str, names: Set[str]) -> list[str]:
+    """People remember a part of a name more often than they mistype it. A name that exists gets none."""
+    if wanted in names:
+        return []
+    longer_names = sorted(name for name in names if wanted.lower() in name)
+    return longer_names or get_close_matches(wanted.lower(), names, cutoff=MIN_SIMILARITY)
+
+
+def _format_suggestions(names: Sequence[str]) -> str:
+    return f"Did you mean {sanitize(' or '.join(names[:MAX_SUGGESTIONS]), 300)}?" if names else ""
 
 
 def find_keys(contents: SnapshotReader, resources: Path | None, query: str) -> tuple[LiveKey, ...]:
@@ -237,13 +270,13 @@ def _make_unknown_kind_error(resource: str, known: Iterable[KindNames]) -> NotAl
     if wanted in kinds_by_name:  # only the group is wrong
         near_names = [wanted]
     else:
-        near_names = get_close_matches(wanted, kinds_by_name, MAX_SUGGESTED_KINDS, cutoff=0.7)
-    suggestions = [text for name in near_names for text in sorted(kinds_by_name[name])][:MAX_SUGGESTED_KINDS]
-    message = f'"{sanitize(resource, 100)}" is an unknown kind in this backup.'
-    if suggestions:
-        message += f" Did you mean {sanitize(' or '.join(suggestions), 300)}?"
+        near_names = get_close_matches(wanted, kinds_by_name, MAX_SUGGESTIONS, cutoff=MIN_SIMILARITY)
+    suggestions = [text for name in near_names for text in sorted(kinds_by_name[name])]
     return NotAllowed(
-        message,
+        Advice(
+            f'"{sanitize(resource, 100)}" is an unknown kind in this backup.',
+            _format_suggestions(suggestions),
+        ),
         Advice("To list its kinds, run:", format_cli_command("verify --contents BACKUP")),
         code=Refusal.DATA_MISSING,
     )

@@ -48,7 +48,7 @@ from etcdtui.procedures.recover.ownership import can_restore_ownership
 from etcdtui.procedures.recover.permissions import warn_about_permissions
 from etcdtui.procedures.recover.presence import find_present_keys
 from etcdtui.procedures.recover.scope import RecoveryScope
-from etcdtui.procedures.recover.selection import ObjectChoice, read_scope
+from etcdtui.procedures.recover.selection import ObjectChoice, read_scope, suggest_choice
 from etcdtui.procedures.recover.steps import (
     check_namespaces_not_terminating,
     check_snapshot_unchanged,
@@ -108,27 +108,29 @@ class RecoverRequest:
             return source, read_scope(source, choice)
         require_proposed_backup(view)
         names = " in ".join(filter(None, (self.object_filter, self.namespace)))
-        wanted, searched = sanitize(names) or "these objects", list[str]()
+        wanted, searched = sanitize(names) or "these objects", list[RecoverySource]()
+        fetch_note, hint = (
+            "",
+            Advice("Check the name, or choose another backup:", format_key(ReadKey.BACKUPS)),
+        )
         for backup in iter_backups_to_search(view):
             # An older local backup must not stand in for it, and a typo must not download every backup.
             if searched and find_local_backup(view, backup.stamp) is None:
-                raise NotAllowed(
-                    f"No backup from {searched[-1]} on has {wanted}. "
-                    f"The one before, {describe_backup(backup)}, has to be fetched first.",
-                    Advice("Check the name, or try again once it is here.", make_fetch_refusal(backup).hint),
-                    code=Refusal.DATA_MISSING,
+                fetch_note = f"The one before, {describe_backup(backup)}, has to be fetched first."
+                hint = Advice(
+                    "Check the name, or try again once it is here.", make_fetch_refusal(backup).hint
                 )
+                break
             source = find_recovery_source(view, backup.stamp)
             try:
-                return source, read_scope(source, choice)
+                return source, read_scope(source, choice, suggests=False)
             except NotAllowed as refusal:
                 if refusal.code is not Refusal.DATA_MISSING:
                     raise
-            searched.append(backup.stamp)
+            searched.append(source)
+        message = f"No backup from {searched[-1].stamp} on has {wanted}."
         raise NotAllowed(
-            f"No backup from {searched[-1]} on has {wanted}.",
-            Advice("Check the name, or choose another backup:", format_key(ReadKey.BACKUPS)),
-            code=Refusal.DATA_MISSING,
+            Advice(message, suggest_choice(searched, choice), fetch_note), hint, code=Refusal.DATA_MISSING
         )
 
 

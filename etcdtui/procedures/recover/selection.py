@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,7 +13,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.contents import ObjectName, parse_object_name
 from etcdtui.openshift.json_values import text_at
 from etcdtui.openshift.objects.backup_objects import StoredObject, read_objects
-from etcdtui.openshift.objects.selectors import resolve_selector
+from etcdtui.openshift.objects.selectors import resolve_selector, suggest_names
 from etcdtui.procedures.recover.decision import RecoverySource
 from etcdtui.procedures.recover.object_bodies import is_being_deleted
 from etcdtui.procedures.recover.scope import RecoveryScope
@@ -37,8 +37,11 @@ class ObjectChoice:
         return len(self.keys) == 1 or bool(self.object_filter.partition("/")[2])
 
 
-def read_scope(source: RecoverySource, choice: ObjectChoice) -> RecoveryScope:
-    """Read the chosen objects and their namespaces, and what else is in those. Raises NotAllowed."""
+def read_scope(source: RecoverySource, choice: ObjectChoice, *, suggests: bool = True) -> RecoveryScope:
+    """Read the chosen objects and their namespaces, and what else is in those. Raises NotAllowed.
+
+    If nothing matches, ``suggests`` reads the backup again, for similar names.
+    """
     is_chosen = _make_key_filter(source, choice)
     namespaces = {choice.namespace, *(parse_object_name(key).namespace for key in choice.keys)} - {""}
 
@@ -63,7 +66,7 @@ def read_scope(source: RecoverySource, choice: ObjectChoice) -> RecoveryScope:
             )
     chosen_keys = frozenset(stored.key for stored in selected if is_chosen(stored.name))
     if not chosen_keys:
-        raise _make_no_match_error(source, choice)
+        raise _make_no_match_error(source, choice, suggest_choice([source], choice) if suggests else "")
     for stored in selected:
         if stored.name.is_namespace and is_being_deleted(stored.body):
             raise NotAllowed(
@@ -73,6 +76,15 @@ def read_scope(source: RecoverySource, choice: ObjectChoice) -> RecoveryScope:
                 code=Refusal.DATA_MISSING,
             )
     return RecoveryScope(selected, related, chosen_keys if choice.names_one_object else frozenset())
+
+
+def suggest_choice(sources: Iterable[RecoverySource], choice: ObjectChoice) -> str:
+    """Return "Did you mean …?" from the first of these backups that has a similar name, or ""."""
+    suggestions = (
+        suggest_names(Path(source.snapshot), Path(source.resources), choice.object_filter, choice.namespace)
+        for source in sources
+    )
+    return next(filter(None, suggestions), "")
 
 
 def _is_volume(name: ObjectName) -> bool:
@@ -103,7 +115,7 @@ def _make_key_filter(source: RecoverySource, choice: ObjectChoice) -> Callable[[
     return lambda name: is_in_scope(name) and selector.matches(name)
 
 
-def _make_no_match_error(source: RecoverySource, choice: ObjectChoice) -> NotAllowed:
+def _make_no_match_error(source: RecoverySource, choice: ObjectChoice, suggestion: str) -> NotAllowed:
     missing_text = "none of these objects"
     if not choice.keys:
         location = (
@@ -111,7 +123,7 @@ def _make_no_match_error(source: RecoverySource, choice: ObjectChoice) -> NotAll
         )
         missing_text = f"no {sanitize(choice.object_filter) or 'object'} {location}"
     return NotAllowed(
-        f"The backup {source.stamp} has {missing_text}.",
+        Advice(f"The backup {source.stamp} has {missing_text}.", suggestion),
         "Check the name, or use an older backup.",
         code=Refusal.DATA_MISSING,
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence, Set
+from dataclasses import replace
 from typing import ClassVar
 
 from textual import events, on
@@ -39,6 +40,7 @@ CHANGE_STYLES = {
     ChangeType.REMOVED: ("−", "removed", Role.WARN),
 }
 NO_NAMESPACE_LABEL = "(none)"  # for resources without a namespace
+ALL_KINDS = "(whole namespace)"
 MAX_NAMED_NAMESPACES = 3  # deleted namespaces that the summary names
 
 
@@ -312,19 +314,19 @@ class CompareScreen(RecoveryPage):
         result = self._comparison_task.result if self._comparison_task else None
         differences = filter_differences(result.entries if result else (), self.filter_input.value)
         removed = [difference for difference in differences if difference.change_type is ChangeType.REMOVED]
-        differences = removed if self._only_removed else differences
+        self._deleted_namespaces = sorted({item.namespace for item in removed if item.kind == "namespaces"})
+        deleted = set(self._deleted_namespaces)
+        if self._only_removed:  # one row for each deleted namespace, so that the user can choose among them
+            removed = [
+                replace(item, kind=ALL_KINDS) if item.namespace in deleted else item for item in removed
+            ]
+            differences = removed
         self._removed_by_group = {}
         for difference in removed:
             self._removed_by_group.setdefault(difference.group, []).append(difference)
-        self._deleted_namespaces = [
-            namespace for namespace, kind in self._removed_by_group if kind == "namespaces"
-        ]
         self.groups.empty_text = "" if result is None else self._describe_empty_result()
         # The groups of deleted namespaces come first.
-        groups = sorted(
-            group_differences(differences),
-            key=lambda group: (group.namespace, "namespaces") not in self._removed_by_group,
-        )
+        groups = sorted(group_differences(differences), key=lambda group: group.namespace not in deleted)
         self.groups.set_rows(groups)
         self._listed_by_group = {}
         for difference in differences:
@@ -432,7 +434,9 @@ def _format_change_cell(difference: ObjectDifference) -> Span:
 
 
 def _format_name_cell(difference: ObjectDifference) -> Span:
-    return sanitize(parse_object_name(difference.change.key).name or difference.change.key, 300), Role.PLAIN
+    name = parse_object_name(difference.change.key)
+    text = f"{name.kind}/{name.name}" if difference.kind == ALL_KINDS else name.name
+    return sanitize(text or difference.change.key, 300), Role.PLAIN
 
 
 def _format_revision_cell(revision: tuple[int, int] | None) -> Span:

@@ -10,7 +10,12 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.openshift.objects.field_table import TABLE_PATH
 from etcdtui.openshift.objects.kinds import BUILT_IN_KINDS
-from etcdtui.openshift.objects.selectors import find_keys, make_namespace_filter, resolve_selector
+from etcdtui.openshift.objects.selectors import (
+    find_keys,
+    make_namespace_filter,
+    resolve_selector,
+    suggest_names,
+)
 from tests.support.objects import write_backup
 
 CRDS = "apiextensions.k8s.io/customresourcedefinitions"
@@ -160,3 +165,19 @@ def test_every_built_in_kind_has_the_name_of_a_protobuf_message():
         "podsecuritypolicies",
         "clusterresourcequotas",
     }
+
+
+@pytest.mark.parametrize(
+    ("selector", "namespace", "expected"),
+    [
+        ("", "Shopp", "Did you mean shop?"),
+        ("svc/web", "ban", "Did you mean bank?"),
+        ("svc/webb", "shop", "Did you mean web?"),
+        ("ns/sho", "", "Did you mean shop?"),
+        ("svc/jerr", "shop", ""),  # only another kind has a similar name
+        ("svc", "bank", ""),
+        ("", "elsewhere", ""),
+    ],
+)
+def test_similar_name_is_suggested_for_the_part_that_is_wrong(snapshot, selector, namespace, expected):
+    assert suggest_names(snapshot, None, selector, namespace) == expected

@@ -163,6 +163,9 @@ def test_plan_uses_the_newest_backup_that_contains_the_namespace_if_none_is_name
     cluster.back_up([make_object("Namespace", "shop", DELETED)], "2026-09-21_030000")
     assert cluster.plan("").decision.source.stamp == STAMP
     assert cluster.get_refusal_code(backup="", namespace="typo") is Refusal.DATA_MISSING
+    for backup in ("", STAMP):
+        with pytest.raises(NotAllowed, match=r"Did you mean shop\?"):
+            cluster.plan(backup, "sho")
 
 
 @pytest.mark.parametrize(
