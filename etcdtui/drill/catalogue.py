@@ -142,7 +142,8 @@ DRILLS: tuple[Drill, ...] = (
         faults=(DrillAction("slow-disk", M3),),
         causes={M3: (Cause.SLOW_DISK,)},
         solution="Each disk flush on masternode3 took 150 ms. If it is the leader, press F on its row to "
-        "transfer leadership. Then have the storage team fix the disk (lab action: fast masternode3).",
+        "transfer leadership, or L if the followers are slow too. Then have the storage team fix the disk "
+        "(lab action: fast masternode3).",
         mistakes=_make_repair_mistakes(
             "it still counts toward quorum, and a new member would get the same disk"
         ),

@@ -39,7 +39,7 @@ from etcdtui.model.diagnosis.host_rules import (
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
-from etcdtui.model.diagnosis.slowness.next_leader import find_faster_leader
+from etcdtui.model.diagnosis.slowness.next_leader import find_faster_leader, make_leadership_rows
 
 
 @cache_per_view
@@ -118,13 +118,15 @@ def diagnose_member(view: ClusterView, member_id: int, probe: MemberProbeResult)
     elif probe.unfinished and diagnosis.based_on_timeout and diagnosis.confidence is Confidence.CERTAIN:
         diagnosis = replace(diagnosis, confidence=Confidence.LIKELY)  # the responses may only be late
     report = _build_report(evidence, diagnosis)
-    if has_trait(report.cause, Trait.SLOW) and (next_leader := find_faster_leader(view, row)):
+    if not has_trait(report.cause, Trait.SLOW):
+        return report
+    if next_leader := find_faster_leader(view, row):
         transfer = (
             f"{WriteKey.LEADERSHIP.manual_command} {next_leader.member.hex_id}" if view.read_only else ""
         )
         step = Advice(attach_command("Transfer leadership", transfer), "Then", lower_first(report.step))
         return replace(report, step=step, next_leader_id=next_leader.member.id)
-    return report
+    return replace(report, reasons=report.reasons + make_leadership_rows(view, row, report.cause))
 
 
 def is_diagnosis_final(

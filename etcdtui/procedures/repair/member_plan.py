@@ -5,10 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.operators.open_items import find_restore_pods, list_hosts_without_pod
 from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
 from etcdtui.model.cluster.platform import NodeFacts
@@ -17,7 +20,8 @@ from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, RepairKind, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
-from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.diagnosis.slowness.next_leader import choose_next_leader, explain_keeping_leader
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.obstacles.postponement_rules import POSTPONEMENT_CODES
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
 from etcdtui.model.planning.outage import RESTART_OUTAGE_SECONDS, Outage, describe_outage
@@ -310,6 +314,9 @@ def _make_refusal(
         else:
             reason, code = "The repair needs the etcd operator and the member's host", Refusal.NO_REPAIR
         return NotAllowed(f"{diagnosis.headline}. {reason}.", code=code, next_step=next_step)
+    row = assess_cluster(view).health.find_member(member_id)
+    if row is not None and row.role == "leader" and has_trait(diagnosis.cause, Trait.SLOW):
+        return _refuse_leadership_transfer(view, row, diagnosis, next_step)
     if has_trait(diagnosis.cause, Trait.NEEDS_EVIDENCE) and evidence:
         reason = evidence
     elif diagnosis.advice is RecommendedAction.REPLACE:
@@ -319,3 +326,16 @@ def _make_refusal(
     else:
         reason = " etcdtui has no repair for that."
     return NotAllowed(f"{diagnosis.headline}.{reason}", code=Refusal.NO_REPAIR, next_step=next_step)
+
+
+def _refuse_leadership_transfer(
+    view: ClusterView, leader: MemberHealth, diagnosis: DiagnosisReport, next_step: NextStep
+) -> NotAllowed:
+    """The user expects the usual cure of a slow leader, and may still choose it if it is safe."""
+    hint, follower = next_step.instruction, choose_next_leader(view, leader.member.id)
+    if follower and not find_blocker(Intent(Action.LEAD, follower.member.id).list_obstacles(view)):
+        goal = "transfer leadership anyway"
+        hint = Advice(hint, view.hints.format_instruction(WriteKey.LEADERSHIP, goal, view.read_only))
+    reason = explain_keeping_leader(view, leader) or "its diagnosis has not finished"
+    message = f"{diagnosis.headline}. Transferring leadership is not advised, because {reason}."
+    return NotAllowed(message, hint, code=Refusal.NO_REPAIR, next_step=next_step)

@@ -15,6 +15,7 @@ from etcdtui.model.membership.members import Traffic
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.member.leadership import check_can_lead
+from etcdtui.procedures.repair.member_plan import _make_refusal
 from tests.support.clusters.profiles import (
     LEADER_ID,
     MEMBER_IDS,
@@ -57,6 +58,24 @@ def block_peer_ports(view, *pairs):
 
 def test_slow_leader_hands_over_while_all_other_members_vote():
     assert diagnose(add_profile(SLOW_LEADER), LEADER_ID).next_leader_id == SECOND_ID
+
+
+def test_follower_that_is_only_slightly_slow_takes_over_from_a_far_slower_leader():
+    followers = (make_member_profile(member_id, fsync=0.02) for member_id in (SECOND_ID, THIRD_ID))
+    view = add_profile(make_member_profile(LEADER_ID, fsync=0.25), *followers)
+    assert diagnose(view, SECOND_ID).cause is Cause.SLOW_DISK
+    assert diagnose(view, LEADER_ID).next_leader_id == SECOND_ID
+
+
+def test_diagnosis_finding_and_refusal_say_why_a_slow_leader_should_not_hand_over():
+    view = add_profile(*(make_member_profile(member_id, fsync=0.04) for member_id in MEMBER_IDS))
+    view = view.add_probe(LEADER_ID, MemberProbeResult(NOW, duration=1))
+    assessment, report = assess_cluster(view), diagnose(view, LEADER_ID)
+    finding = next(finding for finding in assessment.findings if finding.member_id == LEADER_ID)
+    refusal = _make_refusal(view, LEADER_ID, report, assessment.get_step(LEADER_ID))
+    for text in (report.reasons[-1].value, finding.evidence_text, refusal.message):
+        assert "not advised, because the best follower, masternode2, is slow too." in text
+    assert refusal.hint.endswith("Press L to transfer leadership anyway.")
 
 
 @pytest.mark.parametrize(
