@@ -128,16 +128,21 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
         _describe_state(operator),
         Advice("Read its log:", ShellCommand(format_log_command(name))),
     )
+    later_check = Advice("If it stays degraded, read its log:", ShellCommand(format_log_command(name)))
+    may_lag = _may_be_outdated(view, health, name) and not _is_pasted(view)
     if meanings:
         summary = ": ".join(filter(None, (summary, meanings[0].meaning)))
-        advice = meanings[0].format_step(name, are_members_healthy=is_no_member_suspected(view, health))
+        are_members_healthy = is_no_member_suspected(view, health)
+        advice = meanings[0].format_step(name, are_members_healthy=are_members_healthy)
+        if may_lag and are_members_healthy and meanings[0].step_if_healthy:
+            advice = later_check  # that step may restart the operator, so it appears only after the wait
     is_contradicted = bool(conditions) and _is_contradicted(view, conditions[0])
     is_node_fault = bool(conditions) and conditions[0].type == "NodeControllerDegraded"
     if is_contradicted and is_node_fault and not _is_pasted(view):
         summary = f"{_describe_state(operator)}, but the node that it names is Ready again"
-        advice = Advice("If it stays degraded, read its log:", ShellCommand(format_log_command(name)))
+        advice = later_check
     step = make_contradiction_step() if is_contradicted and _is_pasted(view) else make_manual_step(advice)
-    if _may_be_outdated(view, health, name) and not _is_pasted(view):
+    if may_lag:
         step = replace(step, problem=FindingCode.OPERATOR_DEGRADED)
         step = make_operator_wait(step, Advice("to report the recovery.", advice))
     evidence = make_rows("Condition", *map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))

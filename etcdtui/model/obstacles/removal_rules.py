@@ -127,7 +127,7 @@ def require_diagnosis(situation: Situation) -> Iterator[Obstacle]:
         return
     hint = view.hints.advise_diagnosis(situation.label)
     if diagnosis is None:
-        reason = "a restart may be enough"
+        reason = "its fault has to be confirmed before it is replaced"
         yield Obstacle(
             Refusal.STALE_DATA, reason, hint, kind=ObstacleKind.UNKNOWN, unprobed_name=situation.label
         )

@@ -344,7 +344,10 @@ def _defer_problem(
         if first is None:  # its own step is to diagnose that member
             return replace(problem, must_wait=bool(ready))
     if first is None and health.level is HealthLevel.NO_QUORUM:
-        return replace(problem, step=choose_quorum_step(view, health, ready), must_wait=True)
+        step = choose_quorum_step(view, health, ready)
+        if step.node not in ("", problem.node.name) and not has_trait(problem.cause, Trait.DEPENDENT):
+            step = replace(step, message=Advice("This member has to wait for quorum.", step.message))
+        return replace(problem, step=step, must_wait=True)
     first = first or next(iter(ready), None)
     if first is None:
         message = "Wait a minute for the state of the other members to be known."

@@ -20,6 +20,7 @@ from etcdtui.model.cluster.unread_sources import (
 )
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import FIND_OVERLOAD_STEP, Cause, Trait, has_trait
+from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.problems.held_steps import make_live_check, make_procedure_wait, wait_for_late_facts
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook, format_choice_of_members
@@ -35,11 +36,22 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
     if view.pasted is not None:
         return _advise_on_pasted_output(view, health, view.pasted)
     step, untrusted = _choose_cure(view, health, problems), _list_untrusted_hosts(health)
+    if step.node and step.kind is not NextStepKind.DIAGNOSE and _may_outlook_change(view, health):
+        step = replace(step, message=Advice(step.message, "This advice is provisional."))
     if not untrusted or assess_quorum_outlook(view, health).prospect <= Prospect.STOPPED:
         return step  # the hosts that were read are enough for a quorum
     # If the user declines a key, its host counts as one that stays down.
     otherwise = step.fallback if step.problem == Cause.NODE_DOWN else step
     return replace(_advise_trusting_keys(view, untrusted), fallback=otherwise)
+
+
+def _may_outlook_change(view: ClusterView, health: ClusterHealth) -> bool:
+    """A member that is starting, or has no diagnosis yet, is counted on, but may turn out to be damaged."""
+    outlook = assess_quorum_outlook(view, health)
+    stopped = outlook.select_members(Prospect.STOPPED, Prospect.DATA_UNCERTAIN)
+    diagnoses = (get_diagnosis(view, row.member.id) for row in stopped)
+    is_unsettled = any(report is None or has_trait(report.cause, Trait.RESTARTING) for report in diagnoses)
+    return is_unsettled and outlook.prospect is not Prospect.LOST
 
 
 def _advise_on_pasted_output(view: ClusterView, health: ClusterHealth, pasted: PastedOutput) -> NextStep:

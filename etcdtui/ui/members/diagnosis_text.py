@@ -125,7 +125,9 @@ def render_conclusion(
     if diagnosis.cause is Cause.STILL_PROBING:
         return paragraphs
     step_line: Line = (("  → ", Role.KEY), (sanitize(diagnosis.step, 1000), Role.PLAIN))
-    if plan_key is not None and not read_only:
+    if not diagnosis.is_complete:
+        step_line += ((" (provisional)", Role.MUTED),)
+    elif plan_key is not None and not read_only:
         step_line += ((" (press ", Role.MUTED), (plan_key.key, Role.KEY), (")", Role.MUTED))
     elif plan_key is not None and not diagnosis.command:
         step_line += (("  See ", Role.MUTED), (f":help {plan_key.page}", Role.KEY))
