@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
     MakeApp = Callable[[Cluster], EtcdTui]
 
+M_ARENA_MAX = -8  # from malloc.h
+
 
 @contextmanager
 def _suspend_garbage_collection() -> Iterator[None]:
@@ -138,6 +140,7 @@ def open_dashboard(config: ClusterConfig, make_app: MakeApp, *, mouse: bool) -> 
 
 def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
     """Run the app until it exits, close the cluster, and return the app."""
+    _share_one_heap()
     cluster.expect_start()  # keys that were typed early act before the app starts it
     cluster.start_diagnosing()
     cluster.set_history_span(0)  # until the graphs are shown
@@ -151,6 +154,14 @@ def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
     if app.failure:
         raise app.failure
     return app
+
+
+def _share_one_heap() -> None:
+    """glibc gives threads heaps of their own, each of which stays at its peak. We have dozens of threads."""
+    import ctypes
+
+    if mallopt := getattr(ctypes.pythonapi, "mallopt", None):
+        mallopt(M_ARENA_MAX, 1)
 
 
 def report_unfinished_run(app: EtcdTui) -> None:
