@@ -589,3 +589,11 @@ async def test_panes_stay_in_place_while_a_fault_comes_and_goes() -> None:
         driver.time[0] += HOLD_SECONDS
         await driver.show_view(fakes.make_healthy_view())
         assert driver.app.dashboard._areas != fault_areas and driver.text.count("5 Graphs") == 1
+
+
+async def test_header_keeps_its_second_line_until_the_terminal_is_resized() -> None:
+    async with drive_app(fakes.make_no_quorum_view(), size=(100, 36)) as driver:
+        await driver.show_view(fakes.make_healthy_view())
+        assert driver.text.splitlines()[1].startswith(" ● HEALTHY")
+        await driver.resize(101, 36)
+        assert "● HEALTHY" in driver.text.splitlines()[0]

@@ -37,8 +37,15 @@ MAX_CONNECTING_SECONDS = 30.0  # the same if the sources are only slow, and none
 class HeaderBar(Bar):
     """Shows the cluster's name, versions and badges, then its health, quorum and data age."""
 
+    _wrapped_width = 0  # at this width it stays on two lines, or every pane would move up and down
+
     def show_header(self, state: ScreenState) -> None:
-        self.set_builder(lambda width: render_header(state, width))
+        def render(width: int) -> list[Line]:
+            lines = render_header(state, width, is_split=width == self._wrapped_width)
+            self._wrapped_width = width if len(lines) > 1 else 0
+            return lines
+
+        self.set_builder(render)
 
 
 class Banner(Bar):
@@ -48,9 +55,9 @@ class Banner(Bar):
         self.set_builder(lambda width: render_banner(state, width))
 
 
-def render_header(state: ScreenState, width: int) -> list[Line]:
+def render_header(state: ScreenState, width: int, *, is_split: bool = False) -> list[Line]:
     """Render the cluster's identity and health on one or two lines, wrapping instead of truncating."""
-    lines = align_left_and_right(render_identity(state), render_health(state), width - 1)
+    lines = align_left_and_right(render_identity(state), render_health(state), 0 if is_split else width - 1)
     return [part for line in lines for part in wrap_line(line, width, 1)]
 
 
