@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from contextvars import copy_context
 from typing import Final, Protocol
 
 
@@ -63,7 +64,7 @@ class ThreadedRuntime:
         time.sleep(seconds)
 
     def start_thread(self, name: str, function: Callable[[], object]) -> None:
-        threading.Thread(target=function, name=name, daemon=True).start()
+        threading.Thread(target=function, name=name, daemon=True, context=copy_context()).start()
 
     def make_flag(self) -> Flag:
         return threading.Event()

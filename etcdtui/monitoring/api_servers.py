@@ -52,12 +52,14 @@ class ApiServerResult[T]:
         return not self.host
 
 
-def read_cached_revisions(access: ApiServerAccess, hosts: Sequence[str]) -> tuple[ApiServerResult[int], ...]:
+def read_cached_revisions(
+    access: ApiServerAccess, hosts: Sequence[str], *, may_sample: bool = True
+) -> tuple[ApiServerResult[int], ...]:
     """Return the highest revision in each server's cache. This works while etcd is stopped.
 
     It is a lower bound, because the caches of other kinds may be ahead by the most recent writes.
     """
-    return query_api_servers(access, hosts, read_cached_revision)
+    return query_api_servers(access, hosts, read_cached_revision, may_sample=may_sample)
 
 
 def probe_watches(

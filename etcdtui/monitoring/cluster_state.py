@@ -14,6 +14,7 @@ from dataclasses import dataclass, fields, replace
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+from etcdtui.awaited import waiting_for
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.copy_readings import CopyReading
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
@@ -551,12 +552,17 @@ class ClusterState:
         too, but sources that are removed in the meantime are not.
         """
         deadline = time.monotonic() + timeout
-        with self._changed:
+
+        def list_pending() -> list[str]:
             # A source that has been removed has no entry, and so counts as finished.
-            while any(
-                self._last_poll_starts.get(source, since) < since and not is_current(source)
+            return [
+                str(source)
                 for source, since in requested_at.items()
-            ):
+                if self._last_poll_starts.get(source, since) < since and not is_current(source)
+            ]
+
+        with waiting_for(list_pending), self._changed:
+            while list_pending():
                 remaining = deadline - time.monotonic()
                 if remaining <= 0:
                     return False

@@ -18,6 +18,8 @@ LOG_COMMAND = f"oc logs -n {NAMESPACE} deploy/etcd-operator"
 
 _CONFIG_MAPS_PATH = "/api/v1/namespaces/openshift-etcd/configmaps"
 ENDPOINTS_PATH = f"{_CONFIG_MAPS_PATH}/etcd-endpoints"
+POD_PATH = f"{_CONFIG_MAPS_PATH}/etcd-pod"
+BUNDLES_PATH = f"{_CONFIG_MAPS_PATH}/etcd-all-bundles"
 _MEMBER_ID_PATTERN = re.compile(r"[0-9a-f]{1,16}")
 
 
@@ -26,14 +28,9 @@ def build_endpoints_path(revision: int) -> str:
     return f"{ENDPOINTS_PATH}-{revision}"
 
 
-def build_revision_path(revision: int) -> str:
-    """Return the API path of the ConfigMap that is created with a revision."""
-    return f"{_CONFIG_MAPS_PATH}/revision-status-{revision}"
-
-
 def build_pod_path(revision: int) -> str:
     """Return the API path of the ConfigMap with a revision's manifest and reason for a redeployment."""
-    return f"{_CONFIG_MAPS_PATH}/etcd-pod-{revision}"
+    return f"{POD_PATH}-{revision}"
 
 
 def parse_redeployment_reason(pod_config_map: Mapping[str, Any]) -> str:

@@ -20,6 +20,7 @@ OPERATOR_PATHS = {
 POD_BY_OPERATOR = {pod.replace("-", ""): pod for pod in CONTROL_PLANE_OPERATORS}
 
 SECRETS_PATH = f"/api/v1/namespaces/{NAMESPACE}/secrets"
+ALL_CERTS_SECRET = "etcd-all-certs"
 
 _AT_REVISION_PATTERN = re.compile(r"(\d{1,4}) nodes? (?:are|is) at revision (\d{1,9})")
 _NEW_REVISION_PATTERN = re.compile(r"0 nodes have achieved new revision (\d{1,9})")

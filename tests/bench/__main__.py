@@ -25,6 +25,7 @@ from tests.bench import (
     outage,
     refresh,
     replacement,
+    restore_end,
     startup,
     transfer,
     verification,
@@ -62,6 +63,7 @@ PARTS = (
     "archive",
     *outage.PARTS,
     replacement.PART,
+    restore_end.PART,
     *demo.PARTS,
 )
 
@@ -126,6 +128,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from outage.run_benchmark(parts, quick)
         if replacement.PART in parts:
             yield from replacement.run_benchmark(quick)
+        if restore_end.PART in parts:
+            yield from restore_end.run_benchmark(directory)
         if set(parts) & set(demo.PARTS):
             yield from demo.run_benchmark(parts, directory, quick)
 

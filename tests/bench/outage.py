@@ -21,7 +21,7 @@ def run_benchmark(parts: Collection[str], quick: bool) -> Iterator[Result]:
         own, script = zip(*pairs, strict=True)
         raw = [f"etcdtui: {own} s", f"script: {script} s"]
         ratio = median(own) / median(script)
-        yield Result.from_ratio("from the start of a restore to a write", ratio, "script", 1.0, raw)
+        yield Result.from_ratio("from the start of a restore to a write", ratio, "script", 0.5, raw)
     if SURVIVOR_PART in parts:
         seconds = [measure_on_new_rig("survivor", "etcdtui") for _ in rounds]
         title = "time without the API in a quorum restore"

@@ -123,6 +123,7 @@ class EtcdOperator:
         inputs = self._collect_inputs(resource["spec"], members, nodes)
         if not members and not self._release.is_at_least("4.21"):
             inputs["voters"] = before.inputs["voters"]
+        self._publish_pod(inputs)
         status = self._rollout.step(
             before,
             nodes,
@@ -218,14 +219,22 @@ class EtcdOperator:
         return {member.id: conditions.get_peer_address(member) for member in members if not member.learner}
 
     def _publish_revision(self, status: RolloutStatus) -> None:
-        """Write the ConfigMaps of the latest revision."""
+        """Write the ConfigMaps and the Secret of the latest revision."""
         for name, data in (
             ("etcd-endpoints", status.inputs["voters"]),
-            ("etcd-pod", {"forceRedeploymentReason": status.inputs["reason"]}),
+            ("etcd-pod", self._publish_pod(status.inputs)),
             ("revision-status", {"revision": str(status.latest)}),
         ):
             apply_fields(self._objects, CONFIG_MAPS, f"{name}-{status.latest}", NAMESPACE, data=data)
         apply_fields(self._objects, CONFIG_MAPS, "etcd-endpoints", NAMESPACE, data=status.inputs["voters"])
+        self._certificate_secrets.copy_all_certs(status.latest)
+
+    def _publish_pod(self, inputs: Document) -> Document:
+        """Write the ConfigMap that the next revision copies its manifest from, and return its data."""
+        data = {"forceRedeploymentReason": inputs["reason"], "pod.yaml": ",".join(inputs["addresses"])}
+        if (self._objects.find(CONFIG_MAPS, "etcd-pod") or {}).get("data") != data:
+            apply_fields(self._objects, CONFIG_MAPS, "etcd-pod", NAMESPACE, data=data)
+        return data
 
     def _build_reports(
         self,

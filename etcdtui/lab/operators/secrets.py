@@ -61,6 +61,11 @@ class CertificateSecrets:
             data |= {f"{name}.crt": secret["data"]["tls.crt"], f"{name}.key": secret["data"]["tls.key"]}
         apply_fields(self._objects, SECRETS, ALL_CERTS_SECRET, NAMESPACE, data=data)
 
+    def copy_all_certs(self, revision: int) -> None:
+        """Leave out the keys, because nothing reads them from a revision's copy."""
+        name = f"{ALL_CERTS_SECRET}-{revision}"
+        apply_fields(self._objects, SECRETS, name, NAMESPACE, data={})
+
     def get_certificates(self, node: LabNode) -> dict[str, CertificatePair]:
         """Return the node's own certificates, by kind."""
         data = self._read_all_certs()

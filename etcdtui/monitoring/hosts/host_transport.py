@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Protocol
 
+from etcdtui.awaited import waiting_for
 from etcdtui.errors import (
     ClusterMismatch,
     ConnectionDropped,
@@ -233,7 +234,8 @@ class HostTransport:
         return self._set_pinger(self._make_pinger(AccessMethod.API)).ping(max(timeout, RESTART_TIMEOUT))
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
-        return self._choose_runner(argv).run(argv, timeout=timeout, stdin=stdin)
+        with waiting_for(self.host):
+            return self._choose_runner(argv).run(argv, timeout=timeout, stdin=stdin)
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
         timeout += self.link.allowance

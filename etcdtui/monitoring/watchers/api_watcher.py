@@ -72,7 +72,7 @@ class ApiWatcher(Watcher):
         on_nodes: Callable[[Sequence[NodeFacts]], None],
         on_response: Callable[[], None],
     ) -> None:
-        super().__init__("api", state)
+        super().__init__("api", state, "the API")
         self._kubeconfig = kubeconfig
         self._context = context
         self._router = router

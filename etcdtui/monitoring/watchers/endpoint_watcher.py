@@ -85,7 +85,7 @@ class EndpointWatcher(Watcher):
         is_host_responding: Callable[[str], bool],
         saved_state: SavedClusterState | None = None,
     ) -> None:
-        super().__init__(f"endpoint {url}", state)
+        super().__init__(f"endpoint {url}", state, f"etcd at {url}")
         self.url = url
         self._selector = selector
         self._on_member_list = on_member_list

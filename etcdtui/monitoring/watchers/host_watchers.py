@@ -61,7 +61,7 @@ class LinkWatcher(Watcher):
         on_reconnect: Callable[[], object],
         on_host_key: Callable[[str, HostKeyUnknown | None], None],
     ) -> None:
-        super().__init__(f"link {host.name}", state)
+        super().__init__(f"link {host.name}", state, host.name)
         self._on_reconnect = on_reconnect
         self._on_host_key = on_host_key
         self._is_reachable = False
@@ -129,7 +129,7 @@ class HostWatcher(Watcher):
         explain_lock: Callable[[Lock], Lock],
         disk_usage: TrendHistory | None = None,
     ) -> None:
-        super().__init__(f"host {host.name}", state)
+        super().__init__(f"host {host.name}", state, host.name)
         self._host = host
         self._transport = transport
         self._selector = selector

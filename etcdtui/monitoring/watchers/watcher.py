@@ -23,8 +23,9 @@ class Watcher(ABC):
     # Whether polls start at multiples of the period. Brief polls cost much less together than one at a time.
     is_aligned = False
 
-    def __init__(self, name: str, state: ClusterState) -> None:
+    def __init__(self, name: str, state: ClusterState, subject: str = "") -> None:
         self.name = name
+        self._subject = subject or f"the {name}"
         self.state = state
         self.closed = threading.Event()
         self.poll_was_requested = False  # True if the current poll was requested, not scheduled
@@ -32,6 +33,10 @@ class Watcher(ABC):
         # Ensures that a request comes either before or after the start of a poll, never during it.
         self._poll_start_lock = threading.RLock()
         self._thread = threading.Thread(target=self._poll_loop, name=name, daemon=True)
+
+    def __str__(self) -> str:
+        """Name the source for a user who is waiting for its poll."""
+        return self._subject
 
     def start(self) -> None:
         self.state.register_source(self)

@@ -8,6 +8,8 @@ from dataclasses import dataclass, replace
 from types import MappingProxyType
 from typing import Any
 
+from etcdtui.advice_text import Advice
+from etcdtui.awaited import WaitTracker
 from etcdtui.local_files import TransferProgress
 from etcdtui.model.cluster.lock import LOCK_REFRESH_INTERVAL
 from etcdtui.procedures.engine.answers import Mailbox
@@ -203,13 +205,13 @@ class RunSession:
         LeftRunning if the user leaves, and CancelRequested if ``interruptible`` and the user cancels. In both
         cases the call is abandoned.
         """
-        done = self.runtime.make_flag()
+        done, tracker = self.runtime.make_flag(), WaitTracker()
         results: list[T] = []
         errors: list[BaseException] = []
 
         def work() -> None:
             try:
-                results.append(call())
+                results.append(tracker.run(call))
             except BaseException as exc:
                 errors.append(exc)
             finally:
@@ -227,6 +229,8 @@ class RunSession:
                 raise CancelRequested
             if callable(awaiting):
                 awaiting()
+            elif wait := tracker.describe():
+                self.report_progress(step, Advice(awaiting, f"({wait})"))
             else:
                 self.report_progress(step, awaiting)
         if errors:

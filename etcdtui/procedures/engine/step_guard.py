@@ -134,42 +134,44 @@ class StepGuard:
         return self._watches.setdefault(condition.name, watch).check
 
     def _check_once(self, step: Step, waiting_for: str) -> list[_Verdict]:
-        """Run the checks up to the first refusal. ``waiting_for`` stays on the screen meanwhile."""
-        verdicts = self._check_conditions(step, waiting_for)
-        if _find_refused(verdicts):
-            return verdicts
-        since_conditions = Stopwatch(self._session.runtime)
+        """Run the checks, each kind up to its first refusal. ``waiting_for`` stays on the screen meanwhile.
+
+        The conditions come last, because a precheck can take minutes, as when it reads a whole snapshot.
+        They also run after a refused precheck, which may only be the symptom of a broken condition.
+        """
+        runtime, intervals = self._session.runtime, self._session.intervals
+        checking = Stopwatch(runtime)
+        if refusal := self._lock_and_poll(step, waiting_for):
+            return [refusal]
+        since_poll, prechecks = Stopwatch(runtime), []
         for check in step.prechecks:
             result = self._checker.run_check(step, check, waiting_for or CHECKING_MESSAGE)
-            verdicts.append(_Verdict("precheck", result))
+            prechecks.append(_Verdict("precheck", result))
             if not result.allowed:
-                return verdicts
-        # A precheck can take minutes, as when it reads a whole snapshot.
-        if step.action is not None and since_conditions.seconds > self._session.intervals.max_precheck_age:
-            verdicts += self._check_conditions(step, waiting_for)
-        return verdicts
-
-    def _check_conditions(self, step: Step, waiting_for: str) -> list[_Verdict]:
-        """Confirm the locks, poll the sources, and check the conditions up to the first refusal."""
-        checker, checking = self._checker, Stopwatch(self._session.runtime)
-        # Lock first, because until then another run could change what is being checked.
-        lock_result = self._locks.acquire(step, on_new_lock=checker.invalidate_refresh)
-        conditions = self._procedure.list_conditions(step)
-        if conditions or step.prechecks or not lock_result.allowed:
-            checker.ensure_fresh_view(step, waiting_for or READING_CLUSTER_MESSAGE)
-        if not lock_result.allowed:
-            return [_Verdict("lock", lock_result)]
+                break
+        if since_poll.seconds > intervals.max_precheck_age:
+            checking = Stopwatch(runtime)
+            if refusal := self._lock_and_poll(step, waiting_for):
+                return [refusal]
         verdicts: list[_Verdict] = []
-        for condition in conditions:
+        for condition in self._procedure.list_conditions(step):
             progress = waiting_for or condition.progress or f"{CHECKING_MESSAGE}: {condition.name}"
-            result = checker.run_check(step, self._choose_check(step, condition), progress)
+            result = self._checker.run_check(step, self._choose_check(step, condition), progress)
             verdicts.append(_Verdict(f"condition “{condition.name}”", result, condition))
             if not result.allowed:
                 return verdicts
-        if checking.seconds > self._session.intervals.max_check_seconds:
+        if checking.seconds > intervals.max_check_seconds:
             message = f"The checks took {format_duration(checking.seconds)}, so they may be outdated."
             return [_Verdict("condition", refuse_as_unknown(f"{message} Try again."))]
-        return verdicts
+        return verdicts + prechecks
+
+    def _lock_and_poll(self, step: Step, waiting_for: str) -> _Verdict | None:
+        """Confirm the locks and poll the sources. Return the refusal if a lock is not held."""
+        # Lock first, because until then another run could change what is being checked.
+        lock_result = self._locks.acquire(step, on_new_lock=self._checker.invalidate_refresh)
+        if self._procedure.list_conditions(step) or step.prechecks or not lock_result.allowed:
+            self._checker.ensure_fresh_view(step, waiting_for or READING_CLUSTER_MESSAGE)
+        return None if lock_result.allowed else _Verdict("lock", lock_result)
 
     def _get_wait_limit(self, refusal: _Verdict) -> float:
         """Return for how many seconds the checks are repeated before the user is asked."""

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+import math
+from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from etcdtui.advice_text import Advice
@@ -18,36 +20,37 @@ from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.unknown import Unknown, describe_unknown
 from etcdtui.openshift import operator_activity
+from etcdtui.openshift.api_cache import parse_resource_version
+from etcdtui.openshift.json_values import dict_at
+from etcdtui.openshift.operator_activity import parse_creation_time
 from etcdtui.openshift.operators import (
-    OperatorRollout,
+    ALL_CERTS_SECRET,
     build_secret_path,
+    get_redeployment_reason,
     list_node_secret_names,
     parse_rollout,
 )
 from etcdtui.procedures.engine.procedure import (
     INCOMPLETE_FACT,
-    KubernetesApi,
     StepContext,
     pass_with_warnings,
 )
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask, build_task_facts
-from etcdtui.procedures.operator.wait import read_optional_object
+from etcdtui.procedures.operator.wait import PROVEN_FACT, read_optional_object
 from etcdtui.text import join_with_and, sanitize
 
 
-def check_control_plane_settled(
-    context: StepContext, resource: Mapping[str, Any], deleted_secrets: Collection[str] = ()
-) -> CheckResult:
+def check_control_plane_settled(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
     """Check that etcd has settled, and that no other control plane operator is rolling out.
 
     The others follow etcd: the API servers get its new addresses, and a new node gets all their pods.
     """
-    result = check_etcd_settled(context, resource, deleted_secrets)
+    result = check_etcd_settled(context, resource)
     if not result.allowed:
         return result
     progressing = context.view().platform.progressing_operators
     if isinstance(progressing, Unknown):
-        return check_without(progressing, result.reason)
+        return replace(check_without(progressing, result.reason), facts={PROVEN_FACT: False})
     if progressing:
         return CheckResult(False, f"Still rolling out: {join_with_and(progressing)}.")
     return result
@@ -63,69 +66,81 @@ def check_without(unread: Unknown, message: str) -> CheckResult:
     return CheckResult(False, f"Waiting for {describe_unknown([unread])}.")
 
 
-def check_etcd_settled(
-    context: StepContext, resource: Mapping[str, Any], deleted_secrets: Collection[str] = ()
-) -> CheckResult:
+def check_etcd_settled(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
     """Check that no etcd rollout is running or still to come, and that every node runs its usual pod."""
     rollout = parse_rollout(resource)
     if not rollout.is_complete:
         return CheckResult(False, rollout.description)
-    api, view = context.get_api_client(), context.view()
-    voters, warning = None, ""
-    try:
-        voters = operator_activity.parse_voters(
-            api.get(operator_activity.build_endpoints_path(rollout.latest))
-        )
-    except NotFound:
-        pass  # older releases do not record them
-    except Forbidden:
-        warning = "This login may not check whether the latest revision has the current members."
+    is_proven = True
+    for check in (_check_voters, _check_pods, _check_configuration, _check_certificates):
+        try:
+            result = check(context, resource)
+        except Forbidden, NotFound:  # older releases record less in a revision
+            is_proven = False
+            continue
+        if not result.allowed:
+            return result
+        is_proven &= result.facts.get(PROVEN_FACT, True)
+    return CheckResult(True, rollout.description, {PROVEN_FACT: is_proven})
+
+
+def _check_voters(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+    path, view = operator_activity.build_endpoints_path(parse_rollout(resource).latest), context.view()
+    voters = operator_activity.parse_voters(context.get_api_client().get(path))
     if voters is not None and view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS) is None:
         return CheckResult(False, "Waiting for the member list, which shows whether another revision is due.")
     if is_revision_pending(view, voters):
         return CheckResult(False, "The operator has yet to create a revision for the current members.")
-    if pending_certificates := _describe_pending_certificates(api, rollout, deleted_secrets):
-        return CheckResult(False, pending_certificates)
-    if unready_pods := _describe_unready_pods(view, rollout):
-        return CheckResult(False, unready_pods)
-    return pass_with_warnings(rollout.description, warning)
+    return CheckResult(True, "", {PROVEN_FACT: voters is not None})
 
 
-def _describe_pending_certificates(
-    api: KubernetesApi, rollout: OperatorRollout, deleted: Collection[str]
-) -> str:
-    """Describe what is still pending for the deleted certificates, or return "" if nothing is.
+def _check_configuration(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+    """Compare the revision's ConfigMaps with their originals, as library-go's revision controller does."""
+    api, latest = context.get_api_client(), parse_rollout(resource).latest
+    pod = api.get(operator_activity.build_pod_path(latest))
+    if operator_activity.parse_redeployment_reason(pod) != get_redeployment_reason(resource):
+        return CheckResult(False, "The operator has yet to create a revision for the forced redeployment.")
+    if dict_at(pod, "data") != dict_at(api.get(operator_activity.POD_PATH), "data"):
+        return CheckResult(False, "The operator has yet to create a revision for etcd's new manifest.")
+    bundles = dict_at(read_optional_object(api, operator_activity.BUNDLES_PATH), "data")  # from 4.17
+    if bundles and bundles != dict_at(api.get(f"{operator_activity.BUNDLES_PATH}-{latest}"), "data"):
+        return CheckResult(False, "The operator has yet to create a revision with the new CA bundles.")
+    return CheckResult(True, "")
 
-    The operator issues certificates between two rollouts, and then rolls out once more.
+
+def _check_certificates(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+    """The operator issues missing certificates between two rollouts, and then rolls out once more.
+
+    Only the metadata of these secrets is read, because they hold etcd's keys.
     """
-    # The certificates of a node that has left are not issued again.
-    names = [name for node in rollout.nodes for name in list_node_secret_names(node.name) if name in deleted]
-    secrets = {name: read_optional_object(api, build_secret_path(name)) for name in names}
-    missing = [name for name, secret in secrets.items() if not secret]
-    if missing:
-        return f"The operator has yet to issue {join_with_and(missing)}. Another rollout will follow."
-    creation_times = [operator_activity.parse_creation_time(secret) for secret in secrets.values()]
-    issue_times = [created_at for created_at in creation_times if created_at]
-    if not issue_times:
-        return ""
-    latest_revision = read_optional_object(api, operator_activity.build_revision_path(rollout.latest))
-    revision_created_at = operator_activity.parse_creation_time(latest_revision)
-    if revision_created_at is not None and revision_created_at < max(issue_times):
-        return "The operator has yet to create a revision with the new certificates."
-    return ""
+    api, rollout = context.get_api_client(), parse_rollout(resource)
+    secrets = []
+    for name in (name for node in rollout.nodes for name in list_node_secret_names(node.name)):
+        try:
+            secrets.append(api.get(build_secret_path(name)))
+        except NotFound:
+            return CheckResult(False, f"The operator has yet to issue {name}. Another rollout will follow.")
+    copy = api.get(build_secret_path(f"{ALL_CERTS_SECRET}-{rollout.latest}"))
+    copied_at = parse_creation_time(copy) or math.inf
+    if any((parse_creation_time(secret) or 0.0) > copied_at for secret in secrets):
+        return CheckResult(False, "The operator has yet to create a revision with the new certificates.")
+    # A later change may be to a label only, so it does not show that a revision is due.
+    secrets.append(api.get(build_secret_path(ALL_CERTS_SECRET)))
+    is_unchanged = max(map(parse_resource_version, secrets)) < parse_resource_version(copy)
+    return CheckResult(True, "", {PROVEN_FACT: is_unchanged})
 
 
-def _describe_unready_pods(view: ClusterView, rollout: OperatorRollout) -> str:
-    """Say where etcd's usual pod is not ready yet, or that this is unknown. Return "" if all are ready."""
-    platform = view.platform
-    if isinstance(platform.pods, Unknown):
-        return f"Waiting for {describe_unknown([platform.pods])}."
-    ready_nodes = {pod.node for pod in platform.pods if pod.is_ready}
-    if restoring := find_restore_pods(view):
-        return f"The restore pod is still running on {join_with_and(list(map(sanitize, restoring)))}."
-    if unready := [sanitize(node.name) for node in rollout.nodes if node.name not in ready_nodes]:
-        return f"The etcd pod is not ready on {join_with_and(unready)}."
-    return ""
+def _check_pods(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+    view = context.view()
+    pods, nodes = view.platform.pods, parse_rollout(resource).nodes
+    if isinstance(pods, Unknown):
+        return CheckResult(False, f"Waiting for {describe_unknown([pods])}.")
+    ready_nodes = {pod.node for pod in pods if pod.is_ready}
+    if restoring := list(map(sanitize, find_restore_pods(view))):
+        return CheckResult(False, f"The restore pod is still running on {join_with_and(restoring)}.")
+    if unready := [sanitize(node.name) for node in nodes if node.name not in ready_nodes]:
+        return CheckResult(False, f"The etcd pod is not ready on {join_with_and(unready)}.")
+    return CheckResult(True, "")
 
 
 def build_open_item_facts(view: ClusterView, *tasks: RemainingTask | str) -> dict[str, Any]:

@@ -5,7 +5,7 @@ and after an API outage the operator does nothing for minutes. A status therefor
 operator has renewed its lease during the wait, which starts after the procedure's last change. No clocks are
 compared.
 
-Before OpenShift 4.10, or if the login cannot read the lease, ``STEADY_SECONDS`` is the only protection.
+A goal that cannot rule out another revision must hold for ``STEADY_SECONDS`` instead.
 """
 
 from __future__ import annotations
@@ -46,6 +46,9 @@ STEADY_SECONDS = 120.0
 
 USUAL_RENEWAL_SECONDS = 70.0  # also on a single node
 
+# In the result of a goal: True if it has seen that no revision is due, and False if one may still follow.
+PROVEN_FACT = "no_revision_due"
+
 AWAITING_LEASE_MESSAGE = (
     "Waiting for the etcd operator to renew its lease, because its status may predate the last change."
 )
@@ -56,7 +59,8 @@ class OperatorWait:
     """A check that keeps state between polls. Use one instance for each step.
 
     ``goal`` evaluates the operator's status. ``members`` is a check of etcd itself, which does not depend on
-    the operator. With ``steady``, both must hold until the operator has had time to start another rollout.
+    the operator. With ``is_operator_back``, an earlier step has waited for the lease, so a proven goal does
+    not wait for it again.
     ``path`` may name another operator's resource; ``goal`` must then recognise a new status by its revision.
     """
 
@@ -65,10 +69,11 @@ class OperatorWait:
         goal: StatusGoal | None = None,
         *,
         members: Check | None = None,
-        steady: bool = False,
+        is_operator_back: bool = False,
         path: str = ETCD_PATH,
     ) -> None:
-        self._goal, self._check_members, self._steady, self._path = goal, members, steady, path
+        self._goal, self._check_members, self._path = goal, members, path
+        self._is_operator_back = is_operator_back
         self._started_at: float | None = None
         self._last_renewal: float | None = None
         self._has_lease = path == ETCD_PATH  # until the API says otherwise
@@ -115,10 +120,13 @@ class OperatorWait:
             self._count_renewal(api)  # first, so that the status is not older than the renewal
         resource = api.get(self._path)
         self._started_at = self._started_at or context.now()
-        if not self.is_operator_working:
+        status = CheckResult(True, "")
+        if self._goal and (self.is_operator_working or self._is_operator_back):
+            status = self._goal(context, resource)
+        is_proven = status.facts.get(PROVEN_FACT)
+        if not (self.is_operator_working or is_proven):
             note = LATE_LEASE_NOTE if context.now() - self._started_at > USUAL_RENEWAL_SECONDS else ""
             return CheckResult(False, _join_messages(members_result.reason, AWAITING_LEASE_MESSAGE, note))
-        status = self._goal(context, resource) if self._goal else CheckResult(True, "")
         message = _join_messages(members_result.reason, status.reason)
         if not (members_result.allowed and status.allowed):
             self._holds_since = None
@@ -129,7 +137,7 @@ class OperatorWait:
                 advice = "That is usual until the rollout has reached every node."
             quotes = quote_conditions(conditions)
             return CheckResult(False, _join_messages(message, quotes, advice))
-        if self._steady and not self._has_held_long_enough(context.now()):
+        if is_proven is False and not self._has_held_long_enough(context.now()):
             hold_message = (
                 f"This must hold for up to {format_duration(STEADY_SECONDS)}, "
                 "in case another rollout follows."

@@ -147,7 +147,7 @@ def make_certificate_steps(decision: RepairDecision) -> tuple[Step, ...]:
     if decision.guard:
         renewal_steps.append(replace(make_disable_guard_step(prompt=prompt), needs_screen=True))
     renewal_steps.append(_make_delete_secrets_step(decision, decision.secrets))
-    renewal_steps.append(_make_rollout_step(decision, decision.latest))
+    renewal_steps.append(_make_rollout_step(decision.latest))
     if decision.guard:
         renewal_steps.append(make_enable_guard_step(decision.overrides))
     return tuple(renewal_steps)
@@ -211,18 +211,18 @@ def _check_unless_deletion_started(
     return check(context)
 
 
-def _make_rollout_step(decision: RepairDecision, previous_revision: int) -> Step:
+def _make_rollout_step(previous_revision: int) -> Step:
     def check_rolled_out(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
         if operators.parse_rollout(resource).latest <= previous_revision:
             return CheckResult(False, "The operator has not created a new revision yet.")
-        return check_etcd_settled(context, resource, decision.secrets)
+        return check_etcd_settled(context, resource)
 
     return Step(
         key="rollout",
         title="Watch the rollout on every node",
         explanation="The operator puts the new certificates into a new revision, "
         "and restarts etcd with it on one node at a time.",
-        goal=watch_pods(OperatorWait(check_rolled_out, steady=True).as_goal(), WatchedPods(is_any_node)),
+        goal=watch_pods(OperatorWait(check_rolled_out).as_goal(), WatchedPods(is_any_node)),
         estimate=USUAL_ROLLOUT_SECONDS,
         skippable=False,
     )

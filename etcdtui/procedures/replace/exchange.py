@@ -56,9 +56,7 @@ def make_settle_step() -> Step:
         explanation="No host may go down while the operators restart their pods one by one.",
         phase=NEW_MEMBER_PHASE,
         action=LocalWork(checks.do_nothing),
-        goal=watch_pods(
-            OperatorWait(check_control_plane_settled, steady=True).as_goal(), WatchedPods(is_any_node)
-        ),
+        goal=watch_pods(OperatorWait(check_control_plane_settled).as_goal(), WatchedPods(is_any_node)),
         changes=(),
         skippable=False,
     )

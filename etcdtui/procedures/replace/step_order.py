@@ -86,8 +86,7 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
             (step,) = _label_steps_for_member(decision, [machine_steps.make_machine_gone_step(decision)], "")
             if all(other.key != step.key for other in steps):
                 steps.append(replace(step, phase=FINAL_PHASE))
-    deleted_secrets = {name for decision in decisions for name in decision.platform.secrets}
-    steps += rejoin_steps.make_health_steps(last, deleted_secrets)
+    steps += rejoin_steps.make_health_steps(last)
     steps += node_steps.make_static_pods_steps(decisions)
     steps += (pool_steps.make_resume_step(pool, replacement) for pool in replacement.paused_pools)
     steps.append(make_report_step(decisions))

@@ -20,6 +20,7 @@ import urllib3.exceptions
 from kubernetes import client
 from urllib3 import HTTPHeaderDict, disable_warnings
 
+from etcdtui.awaited import waiting_for
 from etcdtui.errors import (
     AuthFailed,
     EtcdTuiError,
@@ -184,10 +185,9 @@ class ApiClient(BaseApiClient):
             raise Unreachable(f"The connection to the API {self.server} was closed.")
         send = partial(self._send_request, method, query=query, content_type=content_type)
         # Only reads with the default timeouts are retried.
-        if request.is_write or request.timeout != READ_TIMEOUTS:
-            status, body = send(request)
-        else:
-            status, body = self._read_with_retries(send, request)
+        is_retried = not request.is_write and request.timeout == READ_TIMEOUTS
+        with waiting_for("the API"):
+            status, body = self._read_with_retries(send, request) if is_retried else send(request)
         if not 200 <= status <= 299:
             raise api_errors.make_status_error(self.server, self._credentials_source, request, status, body)
         return body

@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
+from etcdtui.awaited import WaitTracker
 from etcdtui.errors import EtcdTuiError, NeedsFetch, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.measurements import history
@@ -50,6 +51,7 @@ class ProcedureController:
         self.start_events: deque[history.TimelineEvent] = deque(maxlen=history.MAX_EVENTS)  # for the graphs
         self._answered_at = 0.0
         self._planning = False
+        self._plan_tracker = WaitTracker()
         self._started: list[Procedure] = []
         self._result_unseen = False  # the run finished while its screen was closed
         self._plan_after_pause: Callable[[], PlanRequest] | None = None
@@ -77,7 +79,8 @@ class ProcedureController:
     def render_status_lines(self, width: int) -> list[Line]:
         """Render the status line of a run that is being planned, is running, or has finished unseen."""
         if self._planning:
-            return [(("● ", Role.ADVICE), (f"Planning: {self.app.describe_planning_wait()}…", Role.STRONG))]
+            wait = self._plan_tracker.describe() or self.app.describe_planning_wait()
+            return [(("● ", Role.ADVICE), (f"Planning: {wait}…", Role.STRONG))]
         if self.run is None or not (self.run.is_running or self._result_unseen):
             return []
         return self.run.render_status_lines(width)
@@ -123,7 +126,7 @@ class ProcedureController:
             )
             run_in_background(
                 self.app,
-                lambda: adjust_plan(self.procedures.plan(make_request())),
+                partial(self._plan_tracker.run, lambda: adjust_plan(self.procedures.plan(make_request()))),
                 partial(self._show_new_plan, plan_fully=plan_fully),
                 partial(self._handle_planning_error, plan_again=plan_again, handle_error=handle_error),
                 name="plan",

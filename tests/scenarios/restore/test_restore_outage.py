@@ -14,6 +14,12 @@ from tests.sim.connections import CONNECT_TIMEOUT
 from tests.sim.faults import inject
 from tests.sim.hosts import STOP_SECONDS
 from tests.sim.user import User
+from tests.support.restore.endings import (
+    MAX_SECONDS_AFTER_ROLLOUT,
+    REAL_GOAL_POLLS,
+    RESTORES,
+    measure_end_of_restore,
+)
 from tests.support.restore.etcd_only_release import rebuild_as_released
 from tests.support.restore.simulated import (
     LATER_KEYS,
@@ -75,6 +81,23 @@ def test_second_attempt_starts_the_pods_that_the_first_one_stopped(simulate):
     etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "a good reason")
     etcdtui.wait(60)
     assert "The API was back" not in etcdtui.complete(etcdtui.plan_restore()).message and cluster.api.is_up
+
+
+@CI
+@pytest.mark.parametrize(("release", "plan_restore"), RESTORES.values(), ids=RESTORES)
+def test_restore_ends_soon_after_the_last_rollout(simulate, release, plan_restore):
+    cluster, etcdtui = simulate(release=release, intervals=REAL_GOAL_POLLS)
+    assert measure_end_of_restore(cluster, etcdtui, plan_restore) <= MAX_SECONDS_AFTER_ROLLOUT
+
+
+@CI
+def test_undo_does_not_wait_for_the_api_that_the_restore_has_stopped(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    plan = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.run(plan, leave_after("raise"))
+    undo, started = plan_undo(etcdtui, plan), cluster.now
+    etcdtui.run(undo, leave_after("no rollout"))
+    assert cluster.now - started < 10
 
 
 def order_as_released(plan):

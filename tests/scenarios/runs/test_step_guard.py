@@ -135,6 +135,21 @@ def test_fault_during_slow_work_or_a_slow_precheck_prevents_the_next_change(subj
     assert (subject.run(subject.plan(locks=True, **options)).code, subject.changes) == (code, ["first"])
 
 
+def test_conditions_are_checked_once_after_a_slow_precheck(subject):
+    calls = []
+
+    def take_time(context):
+        calls.append("precheck")
+        context.runtime.sleep(INTERVALS.max_precheck_age + 1)
+        return HOLDS
+
+    plan = subject.plan(
+        check=lambda context: calls.append("condition") or HOLDS, second={"prechecks": (take_time,)}
+    )
+    subject.run(plan)
+    assert calls[:3] == ["condition", "precheck", "condition"]  # the first is for the step before
+
+
 def test_condition_that_took_too_long_to_check_counts_as_unknown(subject):
     plan = subject.plan(check=lambda context: context.runtime.sleep(INTERVALS.max_check_seconds + 1) or HOLDS)
     assert (subject.run(plan).code, subject.changes) == (Refusal.STALE_DATA, [])

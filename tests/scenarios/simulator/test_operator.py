@@ -253,7 +253,7 @@ def test_restore_of_an_older_release_stabilises_after_a_forced_redeployment(rest
     cluster, etcdtui, decision = restored(release="4.16")
     steps = [step for step in etcdtui.prepared.steps if step.key.startswith("kubelet")]
     assert run_steps(etcdtui, (*steps, *rollout.make_rollout_steps(decision)[:4])).ending is Ending.DONE
-    assert poll(etcdtui, OperatorWait(check_control_plane_settled, steady=True))[-1].allowed
+    assert poll(etcdtui, OperatorWait(check_control_plane_settled))[-1].allowed
     assert not cluster.is_guard_off and cluster.stays_stable()
 
 
@@ -426,7 +426,7 @@ def test_wait_leaves_the_deletion_of_a_failed_node_to_a_plan(simulate):
     cluster.set_quorum_guard(off=True)
     cluster.hosts[NODE_3].power_off()
     force_redeployment(cluster)
-    wait = OperatorWait(check_control_plane_settled, steady=True)
+    wait = OperatorWait(check_control_plane_settled)
     result = poll(etcdtui, wait, limit=600)[-1]
     assert not result.allowed and "replace its member" in result.reason and "oc delete" not in result.reason
     cluster.remove_member(NODE_3)
@@ -434,9 +434,27 @@ def test_wait_leaves_the_deletion_of_a_failed_node_to_a_plan(simulate):
     assert f":replace {NODE_3}" in reason and "oc delete" not in reason
 
 
+@pytest.mark.parametrize("change", ["redeployment", "secret", "node"])
+def test_wait_does_not_end_while_the_operator_is_slow_to_create_a_revision(simulate, change):
+    cluster, etcdtui = simulate(release="newest", delays=replace(REAL_DELAYS, settle=2 * STEADY_SECONDS))
+    wait = OperatorWait(check_control_plane_settled, is_operator_back=True)
+    assert poll(etcdtui, wait, limit=0)[-1].allowed
+    if change == "redeployment":
+        force_redeployment(cluster)
+    elif change == "secret":
+        cluster.delete_object(SECRETS, list_node_secret_names(NODE_3)[0])
+    else:
+        inject(cluster, "off", NODE_3)
+        cluster.delete_object(NODES, NODE_3)
+        cluster.advance(5)
+    result = poll(etcdtui, wait, limit=1.5 * STEADY_SECONDS)[-1]
+    assert not result.allowed and "has yet to create a revision" in result.reason
+
+
 def test_stability_window_restarts_after_an_api_outage(simulate):
     cluster, etcdtui = simulate(release="newest")
-    wait = OperatorWait(check_control_plane_settled, steady=True)
+    cluster.api.errors = {("get", "configmaps"): NotFound("The API has none.")}
+    wait = OperatorWait(check_control_plane_settled)
     assert not poll(etcdtui, wait, limit=100)[-1].allowed
     cluster.api.is_down = True
     assert not poll(etcdtui, wait, limit=300)[-1].allowed

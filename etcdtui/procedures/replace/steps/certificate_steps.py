@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.json_values import dict_at
 from etcdtui.openshift.node_lists import fetch_control_plane_nodes
-from etcdtui.openshift.operators import build_secret_path, list_node_secret_names
+from etcdtui.openshift.operators import ALL_CERTS_SECRET, build_secret_path, list_node_secret_names
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
@@ -25,13 +25,13 @@ from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.steps.operator_steps import NEW_MEMBER_PHASE, fetch_uid, make_single_write
 from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
 
-_ALL_CERTS = "etcd-all-certs"
-
 
 def make_certificate_steps(decision: ReplaceDecision) -> Iterator[Step]:
     if not (decision.platform.may_keep_certificates and decision.gets_new_node and decision.may_reuse_name):
         return
-    write = Write("patch", build_secret_path(_ALL_CERTS), {"data": dict.fromkeys(_list_entries(decision))})
+    write = Write(
+        "patch", build_secret_path(ALL_CERTS_SECRET), {"data": dict.fromkeys(_list_entries(decision))}
+    )
     yield Step(
         key="old certificates",
         title="Drop the old address's certificates",
@@ -40,7 +40,7 @@ def make_certificate_steps(decision: ReplaceDecision) -> Iterator[Step]:
         action=make_single_write(write, _check_none_in_the_way(decision)),
         effects=Effect.STARTS_ROLLOUT,
         already_done=_check_none_in_the_way(decision),
-        changes=(StepChange(f"the old certificates of {decision.name} are removed from {_ALL_CERTS}"),),
+        changes=(StepChange(f"the old certificates of {decision.name} are removed from {ALL_CERTS_SECRET}"),),
     )
 
 
@@ -57,8 +57,8 @@ def _check_none_in_the_way(context: StepContext, decision: ReplaceDecision) -> C
         return CheckResult(True, f"No new node has the name {name} and another address.")
     if any(row.member.started for row in list_new_members(decision, context.view())):
         return CheckResult(True, "The new member has joined.")
-    entries = dict_at(read_optional_object(api, build_secret_path(_ALL_CERTS)), "data")
+    entries = dict_at(read_optional_object(api, build_secret_path(ALL_CERTS_SECRET)), "data")
     is_reissued = all(fetch_uid(api, build_secret_path(secret)) for secret in list_node_secret_names(name))
     if is_reissued or entries.keys().isdisjoint(_list_entries(decision)):
         return CheckResult(True, f"The operator issues new certificates for {name}.")
-    return CheckResult(False, f"{_ALL_CERTS} still has the old certificates of {name}.")
+    return CheckResult(False, f"{ALL_CERTS_SECRET} still has the old certificates of {name}.")

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from functools import partial
+from collections.abc import Sequence
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError
@@ -104,12 +103,11 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
     )
 
 
-def make_health_steps(decision: ReplaceDecision, deleted_secrets: Collection[str] = ()) -> tuple[Step, ...]:
+def make_health_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build the final health checks. The operator cannot finish a rollout while another member is down."""
     health_goal = Goal(_check_cluster_healthy(decision), CLUSTER_HEALTH_TIMEOUT)
     if decision.platform.operator and not decision.ailing:
-        settled = partial(check_control_plane_settled, deleted_secrets=deleted_secrets)
-        health_goal = OperatorWait(settled, members=_check_cluster_healthy(decision), steady=True).as_goal()
+        health_goal = OperatorWait(check_control_plane_settled, members=health_goal.check).as_goal()
     return (
         Step(
             key="whole",

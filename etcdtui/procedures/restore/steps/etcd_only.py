@@ -12,10 +12,11 @@ from typing import Any
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster import platform
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.sources.unknown import get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
@@ -31,7 +32,7 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.operator.goals import check_control_plane_settled
-from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
+from etcdtui.procedures.operator.wait import PROVEN_FACT, ROLLOUT_TIMEOUT, OperatorWait
 from etcdtui.procedures.pod_watch import PodWatch, WatchedPods, watch_pods
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
@@ -117,7 +118,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         "usually takes up to 15 min.",
         action=LocalWork(do_nothing, argv=("oc", "adm", "wait-for-stable-cluster")),
         goal=watch_pods(
-            OperatorWait(partial(_check_stable, decision), steady=True).as_goal(),
+            OperatorWait(partial(_check_stable, decision), is_operator_back=True).as_goal(),
             WatchedPods(decision.is_joining),
         ),
         cancel_note=OPERATOR_CONTINUES_NOTE,
@@ -200,13 +201,27 @@ def _check_revision_created(
     return CheckResult(False, "The operator has not created a revision for the restored cluster yet.")
 
 
+def _check_settled_if_complete(
+    decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
+) -> CheckResult:
+    """Nothing settles while a host is off. If its Node is Ready again, a member may be about to join."""
+    view = context.view()
+    voters = {row.member.name for row in assess_cluster(view).health.members if row.is_voting}
+    absent = [
+        view.platform.find_node(node.node) for node in decision.missing_nodes if node.node not in voters
+    ]
+    if not absent:
+        return check_control_plane_settled(context, resource)
+    may_join = any(isinstance(node, Unknown) or (node is not None and node.ready) for node in absent)
+    return CheckResult(True, "", {PROVEN_FACT: False} if may_join else {})
+
+
 def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
     """Check that all operators are stable. While a host is off, only those of the control plane count."""
     has_hosts_off = bool(decision.missing_nodes)
-    if not has_hosts_off:
-        settled = check_control_plane_settled(context, resource)
-        if not settled.allowed:
-            return settled
+    settled = _check_settled_if_complete(decision, context, resource)
+    if not settled.allowed:
+        return settled
     unstable = []
     for operator in parse_operators(context.get_api_client().get_list(OPERATORS_PATH)):
         # While a host is off, operators such as that of the control plane machine set are not available.
@@ -219,5 +234,5 @@ def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapp
     if unstable:
         return CheckResult(False, sanitize(" ".join(unstable[:MAX_REPORTED_OPERATORS]), 600))
     if has_hosts_off:
-        return CheckResult(True, "The control plane's operators are available.")
-    return CheckResult(True, "All operators are stable.")
+        return CheckResult(True, "The control plane's operators are available.", settled.facts)
+    return CheckResult(True, "All operators are stable.", settled.facts)

@@ -96,7 +96,11 @@ def _make_raise_step(host: str, action: LocalWork, method: str, change: str) -> 
 
 def make_read_caches_step(decision: RestoreTargets) -> Step:
     def read_caches(context: StepContext) -> CheckResult:
-        servers = read_cached_revisions(context, list_api_server_hosts(decision, context))
+        # The load balancer of an API that was down before this run would only add its timeout to the outage.
+        may_sample = decision.may_have_had_quorum or context.view().api_gap is None
+        servers = read_cached_revisions(
+            context, list_api_server_hosts(decision, context), may_sample=may_sample
+        )
         if revision := max((server.value or 0 for server in servers), default=0):
             message = f"The API servers have seen revision {format_number(revision)}."
             return CheckResult(True, message, {HIGHEST_FACT: revision})

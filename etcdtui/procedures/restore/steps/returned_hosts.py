@@ -224,7 +224,7 @@ def make_wait_for_returned_step(decision: RestoreTargets) -> Step:
     names = {node.node for node in decision.powered_off_others}
     key = "returned members"
     wait = OperatorWait(members=_check_returned_vote(decision))
-    settle = OperatorWait(check_control_plane_settled, members=_check_returned_vote(decision), steady=True)
+    settle = OperatorWait(check_control_plane_settled, members=_check_returned_vote(decision))
 
     def check(context: StepContext) -> CheckResult:
         are_all_back = len(_list_awaited(context, decision)) == len(names)

@@ -62,9 +62,11 @@ def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
 def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckResult:
     view, hosts = context.view(), decision.stopped_nodes
     has_no_quorum = _is_quorum_lost(view, decision)
-    if not has_no_quorum and (rollout := _describe_possible_rollout(view, hosts)):
-        return CheckResult(False, rollout)
     try:
+        if not has_no_quorum and (rollout := _describe_possible_rollout(view, hosts)):
+            has_no_quorum = view.api_gap is not None and _is_quorum_stopped(context, decision)
+            if not has_no_quorum:
+                return CheckResult(False, rollout)
         installers = _describe_installers(context, decision, hosts)
     except Unreachable as error:
         return refuse_as_unknown(
@@ -159,6 +161,17 @@ def _is_quorum_lost(view: ClusterView, decision: RestoreTargets) -> bool:
         if not (row.is_voting or row.member.learner or row.state is MemberState.UNKNOWN)
     )
     return failed_count > 0 and health.quorum.voters - failed_count < health.quorum.needed
+
+
+def _is_quorum_stopped(context: StepContext, decision: RestoreTargets) -> bool:
+    """Return whether an earlier run has stopped so many members that the API cannot come back by itself."""
+    stopped_count = sum(
+        state.runtime_responded
+        and "etcd" not in state.running_containers
+        and node.get_manifest_path("etcd") not in state.manifests
+        for node, state in read_host_states(decision, decision.stopped_nodes, context)
+    )
+    return 2 * stopped_count >= decision.cluster_size
 
 
 def _describe_installers(

@@ -272,7 +272,7 @@ def make_wait_for_old_cluster_step(
     """
     had_quorum = restore.had_quorum or regained_quorum
     nodes = [node for node in restore.stopped_nodes if node.host not in hosts_without_data]
-    operator_wait = PodWatch(OperatorWait(_check_operator_idle, steady=True), WatchedPods(pod=API_SERVER))
+    operator_wait = PodWatch(OperatorWait(_check_operator_idle), WatchedPods(pod=API_SERVER))
 
     def report_success(context: StepContext, message: str) -> CheckResult:
         return CheckResult(True, message, build_open_item_facts(context.view()))

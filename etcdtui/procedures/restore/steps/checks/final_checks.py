@@ -154,7 +154,9 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
     """
     if decision.etcd_only or decision.missing_nodes:
         return _check_cluster_healthy(decision)
-    wait = OperatorWait(check_control_plane_settled, members=_check_members_healthy(decision), steady=True)
+    wait = OperatorWait(
+        check_control_plane_settled, members=_check_members_healthy(decision), is_operator_back=True
+    )
 
     def check(context: StepContext) -> CheckResult:
         settled = wait(context)
