@@ -103,6 +103,8 @@ class HostLogReader:
         self._is_loaded = True
         self._collector.set_notice(NoticeKind.UNREADABLE, self._host, "")
         self._collector.finish_loading(self._host)
+        if self._collector.stopped.is_set():
+            return  # the stream may not have been read, so there is no position to follow from
         if follows and streams and self._can_stream(transport, streams[-1]):
             assert isinstance(transport, HostLogTransport)
             self._follow(transport, streams[-1])
