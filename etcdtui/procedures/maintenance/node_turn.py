@@ -189,6 +189,7 @@ class NodeTurn:
         """Return ``message`` as the reason to wait, unless the user must no longer reboot the node."""
         if self._probed_view is None or not 0 <= context.now() - self._probed_view.now < PROBE_INTERVAL:
             self._probed_view = observe_for_take_down(context)
+            self.note_outage(self._probed_view)
         view = replace(context.view(), probes=self._probed_view.probes)
         verdict = check_take_down(view, self.decision.member)
         if not verdict.allowed:
