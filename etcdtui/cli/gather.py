@@ -1,4 +1,4 @@
-"""The gather command, which writes one archive for a support case or a colleague."""
+"""The gather command, which writes one archive for a support case, or the incident report."""
 
 from __future__ import annotations
 
@@ -32,43 +32,64 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         description="Save the findings, logs, host evidence and API objects as one archive, "
         "in the layout of a must-gather. Recognized secrets are removed, but review it before sharing. "
         "Over SSH, it also works without quorum.",
-        examples=("etcdtui gather", "etcdtui gather --ssh core@masternode1 --file case.tar.gz"),
+        examples=(
+            "etcdtui gather",
+            "etcdtui gather --ssh core@masternode1 --file case.tar.gz",
+            "etcdtui gather --report incident.md",
+        ),
         codes={0: "written, even if a source is missing", 2: "not written"},
     )
     command.add_argument(
         "--file",
-        default=".",
         metavar="FILE",
         help="a new file, or a directory for it (default: the current directory)",
+    )
+    command.add_argument(
+        "--report",
+        metavar="FILE",
+        help="write the one-page incident report to a new file, and an archive only with --file",
     )
     command.set_defaults(run=_run_gather_command, error_exit_code=EXIT_ERROR)
 
 
 def _run_gather_command(options: argparse.Namespace) -> int:
     from etcdtui.config.user import get_state_directory
+    from etcdtui.monitoring.first_view import collect_status_view
     from etcdtui.monitoring.logged_delays import has_any_member_logged_delays
-    from etcdtui.procedures.gather.archive import require_writable_target
+    from etcdtui.procedures.gather.archive import require_writable_target, write_private_file
     from etcdtui.procedures.gather.gather import make_archive_name
+    from etcdtui.procedures.reports.incident import make_incident
     from etcdtui.procedures.service import Operations
 
     config = load_cluster_config(options)
     require_usable_kubeconfig(config)
-    target = parse_local_path(options.file)
-    if os.path.isdir(target) or options.file.endswith("/"):
-        target /= f"{make_archive_name(config.name, time.time())}.tar.gz"
-    require_writable_target(target)
+    report_path = None if options.report is None else parse_local_path(options.report)
+    archive_path = None
+    if options.file is not None or report_path is None:
+        location = options.file or "."
+        archive_path = parse_local_path(location)
+        if os.path.isdir(archive_path) or location.endswith("/"):
+            archive_path /= f"{make_archive_name(config.name, time.time())}.tar.gz"
+    for path in filter(None, (report_path, archive_path)):
+        require_writable_target(path)
     cluster = make_cluster(config)
     cluster.start()
     try:
-        cluster.start_prometheus_polling()
-        print_line(
-            f"Collecting the logs, host evidence and API objects of {sanitize(config.name)}…", sys.stderr
-        )
+        operations = Operations(cluster, get_state_directory())
         check_logs = partial(has_any_member_logged_delays, cluster, time.time)
-        archive = Operations(cluster, get_state_directory()).save_archive(None, target, check_logs)
+        if report_path:
+            print_line(f"Reading the state, logs and runs of {sanitize(config.name)}…", sys.stderr)
+            incident = make_incident(collect_status_view(cluster, None, check_logs))
+            write_private_file(report_path, operations.format_incident(incident).encode())
+            print(f"Report written to {sanitize(str(report_path), 4000)}")
+        if archive_path:
+            cluster.start_prometheus_polling()
+            print_line(
+                f"Collecting the logs, host evidence and API objects of {sanitize(config.name)}…", sys.stderr
+            )
+            _print_archive(operations.save_archive(None, archive_path, check_logs))
     finally:
         cluster.close()
-    _print_archive(archive)
     return 0
 
 

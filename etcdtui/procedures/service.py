@@ -19,6 +19,7 @@ from etcdtui.procedures.restore.service import RestoreOperations
 if TYPE_CHECKING:
     from etcdtui.guidance.next_step import NextStep
     from etcdtui.model.cluster.storage.key_hashes import HashComparison
+    from etcdtui.monitoring.logs.collector import LogReader
     from etcdtui.procedures.engine.events import Event, StepChanged
     from etcdtui.procedures.engine.finished_runs import FinishedRun
     from etcdtui.procedures.engine.handle import RunHandle
@@ -117,19 +118,22 @@ class Operations(RestoreOperations):
         runs = self._journal.list_current_runs(self._cluster.name, since=started_at - RECENT_SECONDS)
         return list_run_entries(runs, self._finished_runs.values(), started_at)
 
+    def format_incident(self, incident: Incident, log_reader: LogReader | None = None) -> str:
+        """Return the incident report. It first reads the logs and the runs, which takes a few seconds."""
+        from etcdtui.monitoring.logs.overview import read_log_review
+        from etcdtui.procedures.reports.history.build import list_former_names
+        from etcdtui.procedures.reports.incident import format_report
+
+        names = list_former_names(incident.view, incident.changes)
+        logs = read_log_review(log_reader or self._cluster.make_log_reader(), former_names=names)
+        return format_report(incident, logs, self.list_run_entries(asks_hosts=True))
+
     def save_incident(self, incident: Incident) -> Path:
-        """Save an incident report as Markdown in the state directory, and return its path.
+        """Save the incident report in the state directory, and return its path. Raises EtcdTuiError."""
+        from etcdtui.procedures.journal.report_files import save_report
 
-        It first reads the members' logs, which takes a few seconds. Raises EtcdTuiError.
-        """
-        from etcdtui.monitoring.logs.overview import read_log_overview
-        from etcdtui.procedures.journal import report_files
-        from etcdtui.procedures.reports.incident import format_markdown
-
-        cluster = self._cluster.name
-        logs = read_log_overview(self._cluster.make_log_reader(), incident.log_span_seconds)
-        text = format_markdown(incident, self._journal.list_runs(cluster), logs)
-        return report_files.save_report(self._state / "incidents", cluster, text, incident.view.now)
+        text = self.format_incident(incident)
+        return save_report(self._state / "incidents", self._cluster.name, text, incident.view.now)
 
     def save_archive(
         self,
@@ -149,7 +153,9 @@ class Operations(RestoreOperations):
             with translate_os_errors(f"{directory} cannot be created"):
                 directory.mkdir(mode=0o700, parents=True, exist_ok=True)
             target = directory / f"{make_archive_name(self._cluster.name, self._cluster.now())}.tar.gz"
-        return gather_archive(self._cluster, incident, self.list_runs, target, has_logged_delays)
+        return gather_archive(
+            self._cluster, incident, self.format_incident, self.list_runs, target, has_logged_delays
+        )
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None]) -> RunHandle:
         """Start a procedure; ``emit`` is called from another thread."""

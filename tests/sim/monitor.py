@@ -525,6 +525,9 @@ class Monitor:
 
     # -- Access
 
+    def command_log(self):
+        return ()
+
     def get_layout(self, host):
         return LAYOUT
 

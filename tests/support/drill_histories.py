@@ -21,6 +21,7 @@ from etcdtui.procedures.reports.history.entry import HistoryEntry
 from etcdtui.procedures.reports.timeline import FindingEvent
 
 DIRECTORY = Path(__file__).parents[1] / "data" / "drills"
+OWNER = "ann@desk"
 # The history reads no other field of a finding.
 _PLAIN_FIELDS = ("key", "summary", "subject", "member_id", "harms_clients")
 _ENUM_BY_FIELD = {"code": FindingCode, "severity": Severity, "cause": Cause, "alert": Alert}
@@ -34,7 +35,7 @@ def store_history_sources(drill, state):
         "view": json.loads(encode_view(view)),
         "changes": [_encode_change(change) for change in state.finding_events],
         "logs": replace(state.past, warnings=(), faults=()),
-        "runs": state.runs,
+        "runs": [replace(entry, run=replace(entry.run, owner=OWNER)) for entry in state.runs],
     }
     content = re.sub(rb"/[\w/]*/etcdtui-[0-9a-f]{8}", b"/srv/lab", msgspec.json.encode(sources))
     DIRECTORY.mkdir(exist_ok=True)

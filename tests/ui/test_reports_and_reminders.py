@@ -141,9 +141,7 @@ async def test_incident_report_is_saved_and_shown(
         assert str(path) in "".join(driver.text.split()) or path.name in driver.text
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
         text = path.read_text()
-        assert "**critical**: masternode3: etcd is not running" in text
-        assert "cleared: masternode3: etcd is not running" in text
-        assert "### Backup of prod" in text
+        assert "masternode3: etcd is not running" in text and "**What was done:**" in text
         await driver.press("a")
         await driver.wait_for_screen("DocumentScreen")
         assert "etcdtui --from /state/case.tar.gz" in driver.text
@@ -163,7 +161,7 @@ async def test_incident_report_includes_events_during_a_pause_or_says_why_it_was
         driver.procedures.report_directory = tmp_path
         await driver.press("escape", "E")
         assert driver.screen_name == "IncidentScreen"
-        assert "**critical**: masternode3: etcd is not running" in find_report(tmp_path).read_text()
+        assert "masternode3: etcd is not running" in find_report(tmp_path).read_text()
 
 
 NAMES = ("masternode1", "masternode2", "master [/red] \x1b[2J")

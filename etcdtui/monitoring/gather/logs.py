@@ -137,13 +137,11 @@ class CollectedLogReader:
         view, files = self.view, self.collection.files
         members = view.members.value.members if view.members.value else ()
         collector.add_member_names({member.hex_id: member.name for member in members if member.name})
-        start_time = request.get_start_time(view.now) or 0.0
         for node in (host.node or host.name for host in view.hosts):
             collector.expect_hosts([node])
             for source in (LogSource.PREVIOUS, LogSource.ETCD):
                 lines = files.get(format_log_path(node, source), "").split("\n")[:-1]
-                entries = LogParser(node, view.now).parse(lines)
-                collector.add([entry for entry in entries if entry.at >= start_time])
+                collector.add(LogParser(node, view.now).parse(lines))
             missing = [gap for gap in self.collection.gaps if gap.node == node]
             message = " ".join(
                 f"Not read: {gap.subject} of {node} ({gap.reason.rstrip('.')})." for gap in missing

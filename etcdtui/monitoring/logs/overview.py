@@ -3,32 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 
 from etcdtui.etcd.logs.review import review_log
 from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, LogReview
 from etcdtui.model.logs.request import LogNotice, LogRequest, NoticeKind
-from etcdtui.model.logs.rows import LogFilter
 from etcdtui.monitoring.logs.collector import LogCollector, LogReader
-from etcdtui.monitoring.logs.session import LogSnapshot, SnapshotBuilder
 
-OVERVIEW_TIMEOUT = 10.0  # seconds
-REVIEW_TIMEOUT = 20.0
+REVIEW_TIMEOUT = 20.0  # seconds
 MAX_REVIEWED_LINES = 10_000  # of each container; nobody has asked for this read, so it must be cheap
-
-
-def read_log_overview(
-    reader: LogReader, span_seconds: float, timeout: float = OVERVIEW_TIMEOUT
-) -> LogSnapshot:
-    """Read etcd's logs. Each host that fails or is too slow gets a notice, so this raises no error."""
-    collector = LogCollector(LogRequest(span_seconds=span_seconds))
-    collector.start(reader)
-    collector.loaded.wait(timeout)
-    snapshot = SnapshotBuilder(collector).build(LogFilter(), with_digest=True)
-    collector.stop()
-    return replace(
-        snapshot, notices=[*_report_late_hosts(snapshot.pending_hosts, timeout), *snapshot.notices]
-    )
 
 
 def read_log_review(

@@ -68,8 +68,7 @@ class RunContext:
         return step_history.message if step_history.is_settled else ""
 
     def get_fact(self, step: str, name: str) -> Any:
-        step_history = self.get_step_history(step)
-        return step_history.facts.get(name) if step_history.is_settled else None
+        return self._history.get_fact(step, name)
 
     def get_step_history(self, step: str) -> StepHistory:
         return self._history.steps.get(step) or StepHistory()

@@ -89,6 +89,14 @@ class RunHistory:
     def get_step(self, key: str) -> StepHistory:
         return self.steps.setdefault(key, StepHistory())
 
+    def get_fact(self, step: str, name: str) -> Any:
+        """Return a fact of that step, or None if the step has not finished or has no such fact."""
+        step_history = self.steps.get(step)
+        return step_history.facts.get(name) if step_history and step_history.is_settled else None
+
+    def get_accepted(self, name: str) -> Any:
+        return self.accepted.get(name)
+
     @property
     def has_side_effects(self) -> bool:
         """Whether any command was announced whose effect outlasts the run, or such changes were inherited."""

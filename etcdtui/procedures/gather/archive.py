@@ -34,7 +34,7 @@ def _open_private_file(target: Path) -> PartialFile:
     if not file.has_private_mode:
         file.discard()
         raise NotAllowed(
-            f"{target.parent} has no file modes, so others could read the archive.",
+            f"{target.parent} has no file modes, so others could read the file.",
             "Save it on a local disk, and review it before you share it.",
             code=Refusal.UNSAFE_FILE,
         )
@@ -43,11 +43,15 @@ def _open_private_file(target: Path) -> PartialFile:
 
 def write_archive(target: Path, top_directory: str, files: Mapping[str, Any], now: float) -> None:
     """Write the whole archive or nothing. Raises NotAllowed or LocalFileError."""
-    packed = _pack(top_directory, files, now)
+    write_private_file(target, _pack(top_directory, files, now))
+
+
+def write_private_file(target: Path, content: bytes) -> None:
+    """Write all of a new file or nothing. Raises NotAllowed or LocalFileError."""
     with _open_private_file(target) as file:
         try:
             file.resume_at(0)
-            file.write(packed)
+            file.write(content)
             file.sync()
             file.commit()
         except BaseException:

@@ -29,21 +29,19 @@ from etcdtui.monitoring.gather.logs import CollectedLogReader, collect_logs
 from etcdtui.monitoring.gather.objects import OBJECTS_TIMEOUT, collect_objects
 from etcdtui.monitoring.gather.operator_log import collect_operator_log
 from etcdtui.monitoring.gather.view_file import VIEW_FILE
-from etcdtui.monitoring.logs.overview import read_log_overview
 from etcdtui.monitoring.readiness import is_api_awaited
 from etcdtui.openshift.must_gather.written_layout import format_timestamp
 from etcdtui.parallel import BackgroundCall, Value, call_for_each
 from etcdtui.procedures.gather.archive import write_archive
 from etcdtui.procedures.gather.etcd_info import collect_etcd_info
-from etcdtui.procedures.gather.own_files import describe_hosts, describe_view
+from etcdtui.procedures.gather.own_files import describe_commands, describe_hosts, describe_view, format_runs
 from etcdtui.procedures.gather.readme import describe_gaps, format_readme
-from etcdtui.procedures.reports.incident import Incident, format_markdown, make_incident
+from etcdtui.procedures.reports.incident import Incident, make_incident
 
 if TYPE_CHECKING:
     from etcdtui.monitoring.cluster import Cluster
+    from etcdtui.monitoring.logs.collector import LogReader
     from etcdtui.procedures.journal.reader import RunRecord
-
-SUMMARY_TIMEOUT = 60.0  # seconds to parse the collected logs
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +62,7 @@ def make_archive_name(cluster: str, now: float) -> str:
 def gather_archive(
     cluster: Cluster,
     incident: Incident | None,
+    format_incident: Callable[[Incident, LogReader], str],
     list_runs: Callable[[], Sequence[RunRecord]],
     target: Path,
     has_logged_delays: Callable[[], bool] | None = None,
@@ -89,13 +88,12 @@ def gather_archive(
     view = _choose_stored_view(view, probed_view)
     view = replace(view, prometheus=cluster.view().prometheus)  # nothing has waited for it
     if incident is None:
-        incident = make_incident(view, cluster.command_log())
+        incident = make_incident(view)
     else:
         # Only the dashboard knows when its procedures started.
         events = [event for event in incident.view.history.events if event not in view.history.events]
         view = replace(view, history=view.history.add_events(events))
-        assessment = assess_cluster(view)
-        incident = replace(incident, view=view, health=assessment.health, findings=assessment.findings)
+        incident = replace(incident, view=view, findings=assess_cluster(view).findings)
     collected = merge_collections(
         (
             objects,
@@ -105,7 +103,10 @@ def gather_archive(
             operator_log,
             describe_view(view),
             describe_hosts(probed_view),
-            _write_report(incident, list_runs, logs),
+            describe_commands(cluster.command_log()),
+            _describe_runs(
+                partial(format_incident, incident, CollectedLogReader(logs, view)), list_runs, view.now
+            ),
         )
     )
     files = {
@@ -195,14 +196,11 @@ def _list_view_gaps(view: ClusterView) -> list[Gap]:
     return gaps
 
 
-def _write_report(
-    incident: Incident, list_runs: Callable[[], Sequence[RunRecord]], logs: Collection
+def _describe_runs(
+    write_report: Callable[[], str], list_runs: Callable[[], Sequence[RunRecord]], now: float
 ) -> Collection:
-    gaps: tuple[Gap, ...] = ()
     try:
-        runs = list_runs()
-    except EtcdTuiError as error:
-        runs, gaps = (), (Gap("the journal of procedures", error.message),)
-    reader = CollectedLogReader(logs, incident.view)
-    summary = read_log_overview(reader, incident.log_span_seconds, SUMMARY_TIMEOUT)
-    return Collection({"etcdtui/report.md": format_markdown(incident, runs, summary)}, gaps)
+        report, journal = write_report(), format_runs(list_runs(), now)
+    except EtcdTuiError as error:  # a report without the runs would deny a restore
+        return Collection(gaps=(Gap("the journal of procedures and the report", error.message),))
+    return Collection({"etcdtui/report.md": report, "etcdtui/journal.txt": journal})

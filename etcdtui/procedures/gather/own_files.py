@@ -1,11 +1,11 @@
-"""The files of an archive that a must-gather does not have: findings, host evidence and graphs. No I/O."""
+"""The files of an archive that a must-gather does not have: findings, evidence, runs and graphs. No I/O."""
 
 from __future__ import annotations
 
 import csv
 import io
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -14,11 +14,18 @@ from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.sources.evidence_rows import lay_out_evidence
+from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.monitoring.gather.collection import Collection
 from etcdtui.monitoring.gather.typed_json import to_json
 from etcdtui.openshift.must_gather.written_layout import make_file_name
+from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.reports.findings_json import finding_to_json, step_to_json
+from etcdtui.procedures.reports.run_steps import list_step_results
+from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details
 from etcdtui.text import sanitize
+
+MAX_RUN_AGE_SECONDS = 7 * 86400.0
+MAX_RUNS = 20  # the newest ones
 
 
 def describe_view(view: ClusterView) -> Collection:
@@ -39,6 +46,34 @@ def describe_hosts(view: ClusterView) -> Collection:
                 "probe": to_json(probe, MemberProbeResult, str),
             }
     return Collection(files)
+
+
+def describe_commands(commands: Iterable[CommandRecord]) -> Collection:
+    return Collection({"etcdtui/commands.txt": "".join(f"{_format_command(line)}\n" for line in commands)})
+
+
+def format_runs(runs: Iterable[RunRecord], now: float) -> str:
+    """Return the recent runs with their raw records. ``runs`` has the newest first."""
+    lines: list[str] = []
+    for run in reversed([run for run in runs if now - run.updated_at <= MAX_RUN_AGE_SECONDS][:MAX_RUNS]):
+        lines += (*format_run_details(run), "", *format_raw_records(run, list_step_results(run)), "")
+    return "\n".join(lines)
+
+
+def _format_command(command: CommandRecord) -> str:
+    if command.seconds is None:
+        result = "still running"
+    else:
+        code = "no exit code" if command.status is None else f"exit {command.status}"
+        result = f"{code} after {command.seconds:.1f} s"
+    times = f", {command.repeat_count} times" if command.repeat_count > 1 else ""
+    error = f": {sanitize(command.error)}" if command.error else ""
+    prefix = f"{_format_time(command.at)}  {sanitize(command.host, 60)} $ {sanitize(command.title, 2000)}"
+    return f"{prefix}  [{result}{times}{error}]"
+
+
+def _format_time(at: float) -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at))
 
 
 def _format_findings(view: ClusterView) -> dict[str, Any]:
@@ -82,7 +117,6 @@ def _format_graphs(view: ClusterView) -> str:
         for (metric, member), series in sorted(history.series.items()) if history else ():
             name = sanitize(member).lstrip("=+-@")  # A spreadsheet would take it for a formula.
             writer.writerows(
-                (source, metric, name, time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at)), f"{value:.9g}")
-                for at, value in series.points
+                (source, metric, name, _format_time(at), f"{value:.9g}") for at, value in series.points
             )
     return output.getvalue()

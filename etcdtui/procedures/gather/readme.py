@@ -19,6 +19,8 @@ PRIVACY_NOTE = (
 )
 _CONTENTS = {
     "etcdtui/report.md": "the incident report",
+    "etcdtui/journal.txt": "the recent runs, with their commands and output",
+    "etcdtui/commands.txt": "the last commands that ran on the hosts",
     "etcdtui/findings.json": "the findings and next steps",
     "etcdtui/diagnosis.txt": "the diagnosis of each member",
     "etcdtui/hosts/": "everything that was read on each host",

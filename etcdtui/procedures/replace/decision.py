@@ -132,6 +132,7 @@ class ReplaceDecision:
     # The old Node and its Machine are deleted once the new Node is Ready, and hold a rollout back until then.
     keeps_node_for_successor: bool = False
     was_host_silent: bool = False  # when the plan was made
+    fault: str = field(default="", compare=False)  # its diagnosis, for the incident report
 
     def format_step_key(self, key: str) -> str:
         """Return the key of this member's step. The steps of all members but the first are numbered."""

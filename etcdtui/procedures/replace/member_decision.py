@@ -107,6 +107,9 @@ def build_decision(
         member_host = ""
     else:
         member_host = target.name
+    diagnosis = (
+        assess_cluster(view).get_diagnosis(target.id) if node.row and not node.row.is_healthy else None
+    )
     return ReplaceDecision(
         cluster_id=member_list.cluster_id,
         target=target,
@@ -122,6 +125,7 @@ def build_decision(
         is_mount_unknown=is_data_mount_unknown(view, member_host),
         hostname=find_alias(view, member_host, target.name),
         was_host_silent=host is not None and host.link.problem is not None,
+        fault=diagnosis.summary if diagnosis else "",
         has_stopped_pod=case is ReplacementCase.REMOVED
         and platform.rebuild is MachineReplacement.NONE
         and _lacks_manifest(view, host),

@@ -51,8 +51,7 @@ class Timeline:
         self._recorded_slowed_keys: dict[str, set[str]] = {}
         self._silent_sources: frozenset[SourceKey] = frozenset()
         self._unconfirmed: list[_Clearance] = []
-        self.since: float | None = None  # epoch seconds of the first update
-        self.dropped_count = 0
+        self.since: float | None = None  # epoch seconds from which the events are complete
 
     @property
     def events(self) -> tuple[FindingEvent, ...]:
@@ -113,7 +112,7 @@ class Timeline:
 
     def _add_event(self, event: FindingEvent) -> None:
         if len(self._events) == self._events.maxlen:
-            self.dropped_count += 1
+            self.since = self._events[1].at
         self._events.append(event)
 
 

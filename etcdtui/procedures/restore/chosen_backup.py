@@ -11,6 +11,7 @@ import msgspec
 
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.procedures.backup.downloads.host_files import fetch_from_host
+from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision, RestoreTargets
@@ -23,7 +24,7 @@ COUNTED_FACT: Final = "counted"
 HOST_PATHS_FACT: Final = "host_paths"  # of an undo's database and archive; "" unless on the recovery host
 
 
-def get_backup(decision: RestoreDecision, context: StepContext) -> ChosenBackup:
+def get_backup(decision: RestoreDecision, context: StepContext | RunHistory) -> ChosenBackup:
     if not (decision.makes_backup or decision.awaits_verification):
         return decision.backup
     return _get_collected_backup(context) or decision.backup
@@ -37,7 +38,7 @@ def get_restored_revision(decision: RestoreTargets, context: StepContext) -> int
     return collected.revision if collected else decision.planned_revision
 
 
-def _get_collected_backup(context: StepContext) -> ChosenBackup | None:
+def _get_collected_backup(context: StepContext | RunHistory) -> ChosenBackup | None:
     facts = (
         context.get_fact(key, COLLECTED_BACKUP_FACT) for key in (step_keys.VERIFY_STOPPED, step_keys.VERIFY)
     )
@@ -45,7 +46,7 @@ def _get_collected_backup(context: StepContext) -> ChosenBackup | None:
     return msgspec.convert(collected, ChosenBackup) if collected else None
 
 
-def add_verified_facts(decision: RestoreDecision, context: StepContext) -> RestoreDecision:
+def add_verified_facts(decision: RestoreDecision, context: StepContext | RunHistory) -> RestoreDecision:
     """Return the decision as it would be if its backup had been verified before the plan was made."""
     counted = context.get_fact(step_keys.VERIFY, COUNTED_FACT) if decision.awaits_verification else None
     if counted is None:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.measurements.log_review import LogReview
-from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
@@ -115,10 +114,9 @@ class _RunReader:
 
 def _read_logs(app: BaseApp, names_by_id: dict[str, str]) -> LogReview:
     from etcdtui.monitoring.logs.overview import read_log_review
+    from etcdtui.procedures.reports.history.build import list_former_names
 
     view = app.cluster.view()
-    descriptions = filter(None, (backup.description for backup in list_own_backups(view)))
-    members = (member for description in descriptions for member in description.members)
-    names_by_id = {f"{member.id:x}": member.name for member in members if member.name} | names_by_id
+    names_by_id = list_former_names(view) | names_by_id
     review = read_log_review(app.cluster.make_log_reader(), former_names=names_by_id)
     return replace(review, read_at=view.now)

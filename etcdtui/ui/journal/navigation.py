@@ -80,15 +80,7 @@ class JournalActions(BaseApp):
             return None
         self._exporting = True
         state = self.read_current_state()
-        return Incident(
-            state.view,
-            state.health,
-            state.findings,
-            timeline.events,
-            tuple(self.cluster.command_log()),
-            state.view.now if timeline.since is None else timeline.since,
-            timeline.dropped_count,
-        )
+        return Incident(state.view, state.findings, timeline.events, timeline.since)
 
     def _show_exported_report(self, path_and_text: tuple[Path, str]) -> None:
         from etcdtui.ui.journal.export_pages import IncidentScreen, make_incident_document

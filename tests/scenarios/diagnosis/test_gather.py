@@ -3,6 +3,7 @@
 import json
 import stat
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 import yaml
@@ -32,11 +33,11 @@ OPERATOR_LOG = (
 SECRET = "hunter2x"
 
 
-def gather(etcdtui, commands=()):
+def gather(etcdtui):
     """Return the view that status would show, and the archive."""
     etcdtui.wait(60)
     view = collect_status_view(etcdtui.monitor)
-    return view, etcdtui.operations.save_archive(make_incident(view, commands))
+    return view, etcdtui.operations.save_archive(make_incident(view))
 
 
 def open_archive(archive):
@@ -103,7 +104,7 @@ def test_archive_has_the_layout_of_a_must_gather(simulate, tmp_path, ssh):
     assert json.loads(files["etcdtui/findings.json"])["verdict"] == "DEGRADED"
     assert (
         "crc mismatch" in files[f"etcdtui/hosts/{NODE_3}.yaml"]
-        and "## etcd's logs" in files["etcdtui/report.md"]
+        and f"**Cause:** etcd on {NODE_3} keeps crashing" in files["etcdtui/report.md"]
     )
 
     # Without etcdtui's own files, it is still a must-gather.
@@ -156,7 +157,7 @@ def test_api_that_fails_after_the_verdict_is_named_once(simulate):
     cluster, etcdtui = simulate()
     view = collect_status_view(etcdtui.monitor)
     cluster.api.is_hanging = True
-    missing = etcdtui.operations.save_archive(make_incident(view, ())).missing
+    missing = etcdtui.operations.save_archive(make_incident(view)).missing
     assert [line.partition(" (")[0] for line in missing if "API" in line] == ["the API"]
 
 
@@ -166,7 +167,7 @@ def test_api_that_answers_during_the_collection_is_in_the_stored_view(simulate):
     inject(cluster, "wal", NODE_3)
     etcdtui.wait(60)
     view = collect_status_view(etcdtui.monitor)
-    archive = etcdtui.operations.save_archive(make_incident(replace(view, api=Reading()), ()))
+    archive = etcdtui.operations.save_archive(make_incident(replace(view, api=Reading())))
     assert len(open_archive(archive).platform.nodes) == 3
     assert_same_conclusions(view, archive)
 
@@ -206,14 +207,15 @@ def test_secrets_that_are_planted_in_every_source_are_not_in_the_archive(simulat
     cluster.api.errors["list", "machineconfigpools"] = errors.Unreachable(f"No pools: {quoted}.")
     command = CommandRecord(1, view.now, NODE_1, f"curl {quoted}", quoted, 1, 0.1, quoted)
 
-    archive = etcdtui.operations.save_archive(make_incident(view, [command]))
+    with patch.object(etcdtui.monitor, "command_log", return_value=[command]):
+        archive = etcdtui.operations.save_archive(make_incident(view))
 
     files = read_archive(archive.path)
     assert SECRET in repr(view) and SECRET not in "".join(archive.missing)
     assert [path for path, text in files.items() if SECRET in text] == []
     redacted = {path for path, text in files.items() if "…" in text or r"\u2026" in text}  # escaped in YAML
     assert redacted >= {
-        *("README", "etcdtui/report.md", JOURNAL, OPERATOR_LOG, LOG.format(NODE_3, "previous")),
+        *("README", "etcdtui/commands.txt", JOURNAL, OPERATOR_LOG, LOG.format(NODE_3, "previous")),
         f"etcdtui/hosts/{NODE_3}.yaml",
         f"cluster-scoped-resources/core/nodes/{NODE_1}.yaml",
         "cluster-scoped-resources/operator.openshift.io/etcds/cluster.yaml",

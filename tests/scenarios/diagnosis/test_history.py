@@ -1,5 +1,6 @@
 """The history of whole incidents, as the owner of the runs and a colleague see it."""
 
+import re
 from unittest.mock import patch
 
 import pytest
@@ -72,6 +73,10 @@ def test_lost_quorum_and_its_cure_are_listed(simulate, tmp_path):
     ]
     assert [entry.text for entry in list_runs(history)] == runs
     assert [entry.text for entry in list_runs(colleague)] == [f"{run}, by ann@desk" for run in runs]
+    restore, *replacements = (entry.run for entry in list_runs(colleague))
+    assert restore.owner == "ann@desk" and restore.cause.startswith("Before the restore, quorum was lost")
+    assert f"gave up newer writes that {NODE_2} and {NODE_3} may have" in restore.loss
+    assert [(run.cause, run.loss) for run in replacements] == [("", ""), ("", "")]
     for entries in (history, colleague):
         severities = [entry.severity for entry in list_runs(entries)]
         assert severities == [Severity.ADVICE, Severity.ADVICE, Severity.GOOD]
@@ -113,6 +118,17 @@ def test_colleague_sees_an_unfinished_run_from_its_lock(simulate, tmp_path):
     cluster.advance(400)
     (run,) = list_runs(read_history(colleague))
     assert run.text.endswith(": interrupted")
+
+
+def test_record_of_a_restore_counts_its_loss(simulate):
+    _, etcdtui = simulate()
+    etcdtui.take_backup()
+    etcdtui.wait(60)
+    etcdtui.complete(etcdtui.plan_restore())
+    (restore,) = (entry.run for entry in read_history(etcdtui) if entry.run)
+    assert re.match(
+        r"The restore of a backup gave up [\d,]+ revisions: everything written since", restore.loss
+    )
 
 
 def test_removal_is_no_replacement(simulate):

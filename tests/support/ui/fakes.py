@@ -12,6 +12,7 @@ from etcdtui.errors import EtcdTuiError, HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.invariants.observations import MemberProgress, RaftPosition
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.platform import (
     Certificate,
     DiskSpace,
@@ -665,11 +666,10 @@ class FakeProcedures:
     def save_incident(self, incident_data: Incident) -> Path:
         if self.report_directory is None:
             raise EtcdTuiError("The incident cannot be written into /state on this machine: full.")
-        runs = self.journal if isinstance(self.journal, list) else []
         return report_files.save_report(
             self.report_directory,
             incident_data.view.name,
-            incident.format_markdown(incident_data, runs),
+            incident.format_report(incident_data, LogReview(0.0), self.list_run_entries(asks_hosts=True)),
             incident_data.view.now,
         )
 

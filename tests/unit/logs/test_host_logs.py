@@ -22,7 +22,7 @@ from etcdtui.model.logs.request import LogRequest, LogSource, NoticeKind
 from etcdtui.monitoring.gather.logs import _read_streams
 from etcdtui.monitoring.logs import host_reader
 from etcdtui.monitoring.logs.collector import LogCollector
-from etcdtui.monitoring.logs.overview import read_log_overview
+from etcdtui.monitoring.logs.overview import read_log_review
 from etcdtui.monitoring.logs.position import OverlapFilter, ReadPosition
 from etcdtui.monitoring.logs.transports import HostLogTransport
 from etcdtui.openshift.paths import Layout
@@ -282,5 +282,5 @@ def test_overview_names_the_host_that_is_too_slow():
             collector.loaded.set()  # ends the wait, as its timeout would
             collector.stopped.wait(WAIT_TIMEOUT)
 
-    (notice,) = read_log_overview(HangingReader(), 60, WAIT_TIMEOUT).notices
-    assert (notice.kind, notice.host) == (NoticeKind.UNREADABLE, "a")
+    (gap,) = read_log_review(HangingReader(), WAIT_TIMEOUT).gaps
+    assert gap.startswith("The etcd log of a was not read within")

@@ -7,11 +7,10 @@ from pathlib import Path
 from typing import Any, cast
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member.leadership import LeadershipRequest
-from etcdtui.procedures.reports.incident import Incident
+from etcdtui.procedures.reports.incident import make_incident
 from etcdtui.procedures.service import Operations
 from tests.support.clusters.views import NOW, make_healthy_view
 from tests.support.logs.fake_reader import FakeLogReader
@@ -41,14 +40,13 @@ def test_run_list_and_incident_report_include_only_this_clusters_runs(tmp_path: 
     view = make_healthy_view()
     operations = Operations(cast(Any, FakeOpenedCluster(view)), tmp_path)
     assert [record.cluster for record in operations.list_runs()] == ["prod"]
-    path = operations.save_incident(Incident(view, assess_cluster_health(view), (), (), (), NOW))
+    path = operations.save_incident(make_incident(view))
     text = path.read_text()
     assert path.parent == tmp_path / "incidents"
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
-    assert "### Look at prod" in text
+    assert "Look at prod: done, by" in text
     assert "Look at test" not in text
-    assert "| masternode1 | slow request | 1 |" in text and "| 1.5s |" in text
-    assert "**unreadable**: Cannot read the log of masternode2." in text
+    assert "Incomplete: Cannot read the log of masternode2." in text
 
 
 def test_run_id_of_a_leadership_transfer_starts_with_leadership(tmp_path: Path) -> None:

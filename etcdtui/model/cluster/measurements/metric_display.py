@@ -1,4 +1,4 @@
-"""Titles, units and thresholds of the metrics, for the graphs and the incident report."""
+"""Titles, units and thresholds of the metrics in the graphs."""
 
 from __future__ import annotations
 

@@ -16,10 +16,11 @@ from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, Logged
 from etcdtui.model.cluster.storage.backup_inventory import list_own_backups
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.logs.routine import MAX_JOIN_SECONDS
 from etcdtui.model.sources.unknown import get_seen
-from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, make_rollout
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, RunSummary, make_rollout
 from etcdtui.procedures.reports.history.finding_entries import list_finding_entries
 from etcdtui.procedures.reports.history.repeats import merge_entries
 from etcdtui.procedures.reports.timeline import FindingEvent
@@ -51,6 +52,16 @@ def build_cluster_history(
 def build_log_history(logs: LogReview) -> tuple[HistoryEntry, ...]:
     """Return what the logs alone record, newest first."""
     return merge_entries(tuple(map(_convert_logged_event, logs.events)))
+
+
+def list_former_names(view: ClusterView, changes: Sequence[FindingEvent] = ()) -> dict[str, str]:
+    """Return names by hexadecimal ID. The logs go on naming a member's ID after its removal."""
+    descriptions = filter(None, (backup.description for backup in list_own_backups(view)))
+    names = {member.id: member.name for description in descriptions for member in description.members}
+    for finding in (change.finding for change in changes):
+        if finding.code is FindingCode.MEMBER_FAILED and finding.member_id:
+            names[finding.member_id] = finding.subject
+    return {f"{member_id:x}": name for member_id, name in names.items() if name}
 
 
 def _convert_logged_event(event: LoggedEvent) -> HistoryEntry:
@@ -105,7 +116,9 @@ def _list_platform_entries(view: ClusterView) -> Iterator[HistoryEntry]:
             if run.finished and (run.failed_probe or run.reason == "OOMKilled"):
                 cause = f"its {run.failed_probe} probe failed" if run.failed_probe else "out of memory"
                 text = f"etcd on {inspection.name} was killed: {cause}"
-                yield HistoryEntry(run.finished, run.finished, text, Severity.CRITICAL, key=text)
+                yield HistoryEntry(
+                    run.finished, run.finished, text, Severity.CRITICAL, key=text, names_cause=True
+                )
 
 
 def _list_boots(view: ClusterView) -> Iterator[HistoryEntry]:
@@ -119,7 +132,8 @@ def _list_boots(view: ClusterView) -> Iterator[HistoryEntry]:
         len(times) == len(view.hosts) >= len(view.members.value.members if view.members.value else ())
     )
     if has_every_host and len(times) > 1 and times[-1] - times[0] <= MAX_COMMON_BOOT_SECONDS:
-        yield _make_boot(times[0], times[-1], f"All {len(times)} hosts booted together", tuple(boot_times))
+        boot = _make_boot(times[0], times[-1], f"All {len(times)} hosts booted together", tuple(boot_times))
+        yield replace(boot, names_cause=True)
     else:
         yield from (_make_boot(at, at, f"{name} booted", (name,)) for name, at in boot_times.items())
 
@@ -138,7 +152,10 @@ def _list_open_runs(view: ClusterView, known: Sequence[HistoryEntry]) -> Iterato
             continue
         listed.add(lock.run)
         start = round(view.now - lock.age)
-        entry = HistoryEntry(start, start, f"{lock.title}, by {lock.owner}", key=lock.run)
+        state = "interrupted" if lock.is_interrupted else "running"
+        loss = "Unknown, because a restore has not finished." if lock.is_restore else ""
+        summary = RunSummary(f"{lock.title}: {state}", lock.owner, loss=loss)
+        entry = HistoryEntry(start, start, f"{lock.title}, by {lock.owner}", key=lock.run, run=summary)
         if lock.is_interrupted:
             yield replace(entry, text=f"{entry.text}: interrupted", severity=Severity.WARNING)
         else:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from etcdtui.model.cluster.disruption import Disruption
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Severity
 from etcdtui.text import format_short_duration
 
@@ -17,6 +18,18 @@ class Outcome(Enum):
     ONGOING = auto()
     ENDED = auto()  # seen to be over
     UNKNOWN = auto()  # no longer reported, which may only mean that its source fell silent
+
+
+@dataclass(frozen=True, slots=True)
+class RunSummary:
+    """What the record of a run tells a report. The texts are for people, and empty if it has none."""
+
+    text: str  # its title and ending, without its owner
+    owner: str
+    cause: str = ""  # the fault that it met
+    outage: str = ""
+    loss: str = ""  # empty if it gave up no data
+    remaining_work: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +47,9 @@ class HistoryEntry:
     cause: str = ""  # of a member's failure or slowness, as diagnosed
     finding_keys: tuple[str, ...] = ()  # by which other findings refer to it
     slowed_keys: tuple[str, ...] = ()  # those of the other members' slowness that its finding has included
+    code: FindingCode | None = None  # of its finding
+    names_cause: bool = False  # and not just a symptom
+    run: RunSummary | None = None
     is_backup: bool = False
     is_start_known: bool = True
     count: int = 1
@@ -42,6 +58,10 @@ class HistoryEntry:
     @property
     def is_fault(self) -> bool:
         return self.severity in URGENT_SEVERITIES
+
+    @property
+    def is_outage(self) -> bool:
+        return self.code is FindingCode.QUORUM_LOST
 
     def describe(self, now: float) -> str:
         duration = self.describe_duration(now)

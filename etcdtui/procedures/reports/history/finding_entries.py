@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from itertools import zip_longest
 
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
@@ -41,6 +42,21 @@ _SLOWNESS_CODES = (
     FindingCode.CLIENT_LOAD,
     FindingCode.REQUESTS_SLOW,
 )
+# These name a cause without a diagnosis.
+_CAUSE_CODES = (
+    FindingCode.ALARM_NOSPACE,
+    FindingCode.ALARM_CORRUPT,
+    FindingCode.CERTIFICATE_EXPIRED,
+    FindingCode.CLIENT_LOAD,
+    FindingCode.CLOCK_OFF,
+    FindingCode.CLUSTER_IDS_DIFFER,
+    FindingCode.DISK_FULL,
+    FindingCode.DISK_SLOW,
+    FindingCode.NETWORK_SLOW,
+    FindingCode.OLD_CLUSTER_RUNS,
+    FindingCode.PEER_PORT_CLOSED,
+    FindingCode.REVISIONS_DIFFER,
+)
 _SYMPTOM_TRAITS = Trait.UNEXAMINED | Trait.INCONCLUSIVE | Trait.RESTARTING
 
 _Period = tuple[Sequence[FindingEvent], float, Outcome]  # the changes, the end, and how it ended
@@ -49,11 +65,14 @@ _Period = tuple[Sequence[FindingEvent], float, Outcome]  # the changes, the end,
 def list_finding_entries(changes: Iterable[FindingEvent], started: float) -> Iterator[HistoryEntry]:
     """``started`` is when etcdtui began to watch."""
     for period, end, outcome in _list_periods(changes):
-        for stage in _list_stages(period, end if outcome is Outcome.ENDED else math.inf):
+        stages = _list_stages(period, end if outcome is Outcome.ENDED else math.inf)
+        for stage, following in zip_longest(stages, stages[1:]):
             finding, is_early = stage.finding, stage.at - started < STARTUP_SECONDS
             if _was_only_unread(stage, end, started) or (is_early and finding.code in _UNREAD_CODES):
                 continue
             entry = _make_entry(finding, stage.at, end, outcome)
+            if following and entry.kind is Disruption.SLOWNESS and following.finding.code in _SLOWNESS_CODES:
+                entry = replace(entry, end=following.at, outcome=Outcome.UNKNOWN)
             slowed_keys = sorted({key for change in period for key in list_slowed_keys(change.finding)})
             yield replace(entry, slowed_keys=tuple(slowed_keys), is_start_known=not is_early)
 
@@ -103,7 +122,10 @@ def _list_stages(changes: Sequence[FindingEvent], solved_at: float) -> list[Find
     for change in changes[1:]:
         last, finding = stages[-1], change.finding
         if finding.code in _SLOWNESS_CODES and last.finding.code in _SLOWNESS_CODES:
-            stages[-1] = replace(last, finding=_update_slowness(last.finding, finding))
+            if _names_cause(last.finding) and _names_cause(finding) and finding.cause != last.finding.cause:
+                stages.append(change)  # the earlier cause may have been cured, and was still the cause
+            else:
+                stages[-1] = replace(last, finding=_update_slowness(last.finding, finding))
         elif not _is_news(finding, [stage.finding for stage in stages]):
             continue
         elif _is_prompt_diagnosis(last, change):
@@ -129,9 +151,16 @@ def _is_diagnosed(finding: Finding) -> bool:
     return finding.cause is not None and not has_trait(finding.cause, _SYMPTOM_TRAITS)
 
 
+def _names_cause(finding: Finding) -> bool:
+    if finding.code in _CAUSE_CODES:
+        return True
+    cause = finding.cause if _is_diagnosed(finding) else None
+    return cause not in (None, Cause.SLOW) and not has_trait(cause, Trait.DEPENDENT)
+
+
 def _update_slowness(earlier: Finding, later: Finding) -> Finding:
-    """It has the name of its last known cause, however late that was found, and its worst severity."""
-    is_cause_lost = earlier.cause not in (None, Cause.SLOW) and later.cause in (None, Cause.SLOW)
+    """It has the name of its cause, however late that was found, and its worst severity."""
+    is_cause_lost = _names_cause(earlier) and not _names_cause(later)
     severity = min(earlier.severity, later.severity, key=list(Severity).index)
     return replace(earlier if is_cause_lost else later, severity=severity)
 
@@ -152,10 +181,13 @@ def _make_entry(finding: Finding, start: float, end: float, outcome: Outcome) ->
         nodes=(finding.subject,) if finding.subject else (),
         key=f"{finding.key} {finding.code}",
         finding_keys=(finding.key, make_reported_member_key(finding.subject)),
+        code=finding.code,
+        names_cause=_names_cause(finding),
     )
     if finding.code in _SLOWNESS_CODES:
         severity = finding.severity if entry.is_fault else Severity.WARNING
-        return replace(entry, severity=severity, kind=Disruption.SLOWNESS, cause=finding.cause or "")
-    if cause and finding.code is FindingCode.MEMBER_FAILED:
+        entry = replace(entry, severity=severity, kind=Disruption.SLOWNESS, cause=finding.cause or "")
+        cause = cause if entry.names_cause else None
+    elif cause and finding.code is FindingCode.MEMBER_FAILED:
         entry = replace(entry, cause=cause)
     return replace(entry, key=f"{entry.key} {cause}")

@@ -44,7 +44,17 @@ def _merge_shared_slowness(entries: Iterable[HistoryEntry]) -> Iterator[HistoryE
         groups = [group for group in groups if group not in joined]
         groups.append([entry, *(other for group in joined for other in group)])
     for group in groups:
-        yield group[0] if len(group) == 1 else _merge_slowness(group)
+        yield from (part[0] if len(part) == 1 else _merge_slowness(part) for part in _split_by_cause(group))
+
+
+def _split_by_cause(group: Sequence[HistoryEntry]) -> Iterable[list[HistoryEntry]]:
+    """Each cause keeps a line. Slowness without one goes with the cause that was found first."""
+    entries = sorted(group, key=attrgetter("start"))
+    first_cause = next((entry.cause for entry in entries if entry.names_cause), "")
+    parts: dict[str, list[HistoryEntry]] = defaultdict(list)
+    for entry in entries:
+        parts[entry.cause if entry.names_cause else first_cause].append(entry)
+    return parts.values()
 
 
 def _is_same_slowness(first: HistoryEntry, second: HistoryEntry) -> bool:

@@ -17,20 +17,23 @@ from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
 from etcdtui.procedures.engine.procedure import Procedure, describe_remaining_work
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord, find_first_start
-from etcdtui.procedures.kinds import get_kind
+from etcdtui.procedures.kinds import RESTORE_KINDS, get_kind
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, build_from_parameters, rebuild_procedure
 from etcdtui.procedures.repair.member_decision import RepairDecision
-from etcdtui.procedures.replace.decision import Replacement
-from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, sort_entries
+from etcdtui.procedures.replace.decision import Replacement, ReplacementCase
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, RunSummary, sort_entries
 from etcdtui.procedures.reports.run_steps import describe_incompleteness
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.outage import CAUSE_FACT, describe_measured_outage
+from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
+from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss
 from etcdtui.procedures.restore.undo.undo_decision import UndoDecision
 from etcdtui.procedures.states import Ending
 from etcdtui.text import join_with_and
 
 MAX_ATTENDED_AGE_SECONDS = 7 * 86400.0  # a restore or a replacement matters for longer than other events
+_FAILURE_CASES = (ReplacementCase.MACHINE_GONE, ReplacementCase.NOT_READY, ReplacementCase.CRASHING)
 _RESULT_BY_REPAIR = {
     RepairKind.START_KUBELET: "kubelet started",
     RepairKind.RESTART_FROZEN: "etcd restarted",
@@ -81,16 +84,20 @@ def _convert_own_run(run: RunRecord) -> HistoryEntry:
             ending = "taken over" if run.was_taken_over else "abandoned"
         is_fault = run.ending in (None, Ending.FAILED) and not run.was_taken_over
         entry = replace(entry, text=f"{run.title}: {ending}", severity=Severity.WARNING if is_fault else None)
+    summary = _summarize_kind(run.kind, run.who, any(line.kind == "work" for line in run.entries))
     if get_kind(run.kind).needs_locks:  # the other kinds have nothing to add to their title
         with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):  # it is listed without its notes
-            entry = _add_notes(entry, rebuild_procedure(run), run.entries)
-    return _name_owner(entry, run.who)
+            procedure = rebuild_procedure(run)
+            entry = _add_notes(entry, procedure, run.entries)
+            summary = _summarize_record(procedure, build_history(run.entries), run.who)
+    return _add_summary(entry, replace(summary, remaining_work=remaining_work))
 
 
 def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
     entry = HistoryEntry(
         run.started_at, run.finished_at, f"{run.title}: done", Severity.GOOD, Outcome.ENDED, key=run.id
     )
+    summary = _summarize_kind(run.kind, run.who, has_worked=True)
     if record := unpack_record(run.record):
         entry = replace(entry, start=find_first_start(record.entries, run.started_at))
         with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):
@@ -100,7 +107,8 @@ def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
             if remaining_work := describe_remaining_work(history, keys, procedure.incomplete):
                 entry = _mark_partly_done(entry, run.title, remaining_work)
             entry = _add_notes(entry, procedure, record.entries)
-    return _name_owner(entry, run.who)
+            summary = replace(_summarize_record(procedure, history, run.who), remaining_work=remaining_work)
+    return _add_summary(entry, summary)
 
 
 def _mark_partly_done(entry: HistoryEntry, title: str, remaining_work: str) -> HistoryEntry:
@@ -124,9 +132,7 @@ def _add_notes(entry: HistoryEntry, procedure: Procedure, journal: Sequence[Jour
 
 def _iter_outage_details(procedure: Procedure, history: RunHistory) -> Iterator[HistoryEntry]:
     """The rollout after a restore deletes the logs, so only its record tells of the cause and the outage."""
-    decision = procedure.decision
-    restore = decision.second_restore if isinstance(decision, UndoDecision) else decision
-    if not isinstance(restore, RestoreTargets):
+    if (restore := _find_restore(procedure)) is None:
         return
     check = history.get_step(step_keys.CHECK_HOSTS)
     if cause := check.facts.get(CAUSE_FACT):
@@ -146,5 +152,53 @@ def _describe_result(procedure: Procedure) -> str:
     return ""
 
 
-def _name_owner(entry: HistoryEntry, who: OperatorProcess) -> HistoryEntry:
-    return entry if str(who) == str(get_current_process()) else replace(entry, text=f"{entry.text}, by {who}")
+def _find_restore(procedure: Procedure) -> RestoreTargets | None:
+    decision = procedure.decision
+    restore = decision.second_restore if isinstance(decision, UndoDecision) else decision
+    return restore if isinstance(restore, RestoreTargets) else None
+
+
+def _summarize_kind(kind: str, who: OperatorProcess, has_worked: bool) -> RunSummary:
+    """Return what is known of a run whose plan is not rebuilt."""
+    summary = RunSummary("", str(who))
+    if kind in (*RESTORE_KINDS, "restore-undone"):
+        return replace(summary, loss="Unknown, because the record of a restore cannot be read.")
+    if kind == "recover" and has_worked:
+        cause = "Objects had to be recovered from a backup. Who deleted them is not recorded"
+        return replace(summary, cause=cause, loss="What changed in the recovered objects after their backup.")
+    return summary
+
+
+def _summarize_record(procedure: Procedure, history: RunHistory, who: OperatorProcess) -> RunSummary:
+    decision, summary = procedure.decision, RunSummary("", str(who))
+    if isinstance(decision, RepairDecision):
+        return replace(summary, cause=decision.what)
+    if isinstance(decision, Replacement):
+        failed = (member for member in decision.members if member.case in _FAILURE_CASES)
+        faults = (member.fault or f"{member.target.label}: {member.case}" for member in failed)
+        return replace(summary, cause="; ".join(faults))
+    if (restore := _find_restore(procedure)) is None:
+        return summary
+    cause = history.get_fact(step_keys.CHECK_HOSTS, CAUSE_FACT)
+    return replace(
+        summary,
+        cause=f"Before the restore, {cause}" if cause else "",
+        outage=describe_measured_outage(restore, history.get_step),
+        loss=_describe_loss(restore, history) if history.get_step(step_keys.SCRIPT).has_started else "",
+    )
+
+
+def _describe_loss(restore: RestoreTargets, history: RunHistory) -> str:
+    if restore.source.is_survivor or not isinstance(restore, RestoreDecision):
+        loss = describe_accepted_loss(restore, history)
+        return f"The restore kept the data of {restore.recovery.host}, and gave up {loss}."
+    if restore.old_data:
+        return f"The undo of the restore returned to the old data, and gave up {restore.lost}."
+    return f"The restore of a backup gave up {describe_current_loss(restore, history)}."
+
+
+def _add_summary(entry: HistoryEntry, summary: RunSummary) -> HistoryEntry:
+    state = ": running" if entry.outcome is Outcome.ONGOING else ""
+    entry = replace(entry, run=replace(summary, text=f"{entry.text}{state}"))
+    is_own = summary.owner == str(get_current_process())
+    return entry if is_own else replace(entry, text=f"{entry.text}, by {summary.owner}")

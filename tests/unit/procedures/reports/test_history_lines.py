@@ -174,6 +174,28 @@ def test_slowness_takes_the_name_of_a_late_cause_and_keeps_it_when_it_gets_worse
     assert list_lines(changes) == ["Slow disk on m1 (30 min so far)"]
 
 
+@pytest.mark.parametrize("number", [1, 2])
+def test_cured_cause_of_slowness_keeps_its_line_when_another_follows(number):
+    changes = [
+        *report(make_slowness(1, "Slow disk on m1", Cause.SLOW_DISK), 200),
+        *report(make_slowness(1, "m1 is slow, cause unknown", Cause.SLOW), 300),
+        *report(make_slowness(number, "Short of CPU", Cause.SHORT_OF_CPU, includes=(1,)), 400),
+    ]
+    entries = merge_entries(tuple(list_finding_entries(changes, 0)))
+    assert [(entry.start, entry.text) for entry in entries] == [
+        (400, "Short of CPU"),
+        (200, "Slow disk on m1"),
+    ]
+
+
+def test_later_slowness_without_a_cause_does_not_hide_the_cured_one():
+    changes = [
+        *report(make_slowness(1, "Slow disk on m1", Cause.SLOW_DISK), 200, 260),
+        *report(make_slowness(1, "m1 is slow, cause unknown", Cause.SLOW), 300),
+    ]
+    assert list_lines(changes)[0] == "Slow disk on m1 (lasted 1 min)"
+
+
 @pytest.mark.parametrize(("includes", "first_end"), [((), None), ((1,), 250)])
 def test_separate_or_earlier_slowness_keeps_its_line(includes, first_end):
     changes = [

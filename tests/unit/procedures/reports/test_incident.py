@@ -1,36 +1,28 @@
-"""The Markdown incident report: findings, procedures and commands, without secrets or injected markup."""
+"""The incident report and its timeline of findings: one page, without secrets or injected markup."""
 
 from __future__ import annotations
 
 import stat
 import time
 from dataclasses import replace
-from unittest.mock import Mock
 
 import pytest
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.measurements.history import FAILED_READ, GraphMetric, MetricHistory, TimelineEvent
+from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
-from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.logs.digest import LogDigest
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.readings import Reading
-from etcdtui.monitoring.command_log import CommandRecord
-from etcdtui.monitoring.logs.session import LogSnapshot
-from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.report_files import save_report
-from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.reports.incident import Incident, format_markdown
-from etcdtui.procedures.reports.incident_chart import draw_chart
-from etcdtui.procedures.reports.timeline import Timeline
-from tests.support.clusters.views import NOW, make_api_reading, make_healthy_view, make_member
-from tests.support.procedures.fakes import FakeContext, FakeDecision, run_procedure
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, RunSummary
+from etcdtui.procedures.reports.incident import Incident, format_report, make_incident
+from etcdtui.procedures.reports.timeline import FindingEvent, Timeline
+from tests.support.clusters.views import NOW, make_api_reading, make_healthy_view
 
 DOWN = Finding(
     FindingCode.MEMBER_FAILED,
@@ -42,6 +34,7 @@ DOWN = Finding(
     "masternode3",
 )
 SLOW = Finding(FindingCode.MEMBER_SLOW, "slow", Severity.WARNING, "masternode2 is slow.")
+NO_LOGS = LogReview(0.0)
 
 
 @pytest.fixture(autouse=True)
@@ -55,32 +48,15 @@ def record_findings(timeline: Timeline, at: float, findings: list[Finding]) -> N
     timeline.update(view, assess_cluster_health(view), findings)
 
 
-def make_incident(
-    view: ClusterView | None = None, timeline: Timeline | None = None, *commands: CommandRecord
-) -> Incident:
-    view, timeline = view or make_healthy_view(), timeline or Timeline()
-    return Incident(
-        view,
-        assess_cluster_health(view),
-        (DOWN,),
-        timeline.events,
-        commands,
-        NOW - 60,
-        timeline.dropped_count,
-    )
+def write_report(timeline=None, view=None, runs=(), logs=NO_LOGS) -> str:
+    """Return the report of a dashboard that has watched for a minute."""
+    view = replace(view or make_healthy_view(), started=NOW - 60)
+    return format_report(Incident(view, (), timeline.events if timeline else (), NOW - 60), logs, runs)
 
 
-def test_report_states_the_times_that_each_log_covers():
-    logs = LogSnapshot(hosts=("a", "b"), total_count=2, time_ranges={"a": (60.0, 120.0)})
-    lines = format_markdown(make_incident(), [], logs=logs).splitlines()
-    assert "- a: 1970-01-01 00:01:00 +0000 to 1970-01-01 00:02:00 +0000" in lines
-    assert "- b: no lines" in lines
-
-
-def test_report_lists_the_episodes_of_harm_in_the_logs():
-    episode = Mock(host="a", start=60.0, describe=lambda: "crashed 3 times")
-    logs = LogSnapshot(hosts=("a",), total_count=2, digest=LogDigest([episode]))
-    assert "- 1970-01-01 00:01:00 +0000  a: crashed 3 times" in format_markdown(make_incident(), [], logs)
+def make_run(start, text="m3 replaced", **facts) -> HistoryEntry:
+    summary = RunSummary(text, "ann@desk", **facts)
+    return HistoryEntry(start, start + 5, text, Severity.GOOD, Outcome.ENDED, key=str(start), run=summary)
 
 
 def test_timeline_records_when_findings_appear_and_disappear():
@@ -108,9 +84,8 @@ def test_report_does_not_call_a_fault_cleared_when_the_cluster_drops_out_of_sigh
     record_findings(timeline, NOW - 9, [DOWN, SLOW])
     outdated = replace(make_healthy_view(), now=NOW + 3600)
     timeline.update(outdated, assess_cluster_health(outdated), [])
-    text = format_markdown(make_incident(None, timeline), ())
-    assert f"no longer reported: {SLOW.summary}" in text and "cleared" not in text
-    assert "no longer reported: masternode3 is down." not in text
+    text = write_report(timeline)
+    assert "masternode2 is slow (no longer reported after" in text and "(lasted" not in text
 
 
 @pytest.mark.parametrize("code", [FindingCode.ALERT_FIRING, FindingCode.HOST_SHARED, FindingCode.ROLLOUT_DUE])
@@ -145,80 +120,83 @@ def test_finding_is_recorded_again_when_its_severity_increases():
     assert [event.finding.severity for event in timeline.events] == [Severity.WARNING, Severity.CRITICAL]
 
 
-def test_timeline_is_bounded_and_the_report_counts_dropped_events():
+def test_timeline_is_bounded_and_claims_no_watch_of_what_it_has_dropped():
     timeline = Timeline(max_events=4)
     for n in range(6):
         record_findings(timeline, NOW + n, [SLOW] if n % 2 == 0 else [])
-    assert len(timeline.events) == 4
-    assert timeline.dropped_count == 2
-    assert "2 older lines dropped" in format_markdown(make_incident(None, timeline), ())
+    assert (len(timeline.events), timeline.since) == (4, NOW + 2)
 
 
-def test_report_includes_members_findings_procedures_and_commands(tmp_path):
-    journal = Journal(tmp_path)
-    step = Step("look", "Look at it", "To know.")
-    procedure = Procedure(
-        "maintenance", "maintenance-1", "prod", "Maintenance of masternode2", FakeDecision(), (step,)
-    )
-    run_procedure(procedure, journal, context=FakeContext(make_healthy_view()))
+def test_cured_cause_is_still_the_cause_and_the_cure_has_its_owner():
     timeline = Timeline()
-    record_findings(timeline, NOW - 30, [DOWN])
+    record_findings(timeline, NOW - 30, [replace(DOWN, cause=Cause.DISK_FULL)])
     record_findings(timeline, NOW - 5, [])
-    command = CommandRecord(
-        1, NOW - 20, "masternode1", "sudo -n etcdctl member list", "…", 1, 0.5, "refused", repeat_count=3
+    assert write_report(timeline, runs=[make_run(NOW - 10, cause="The same")]).splitlines()[2:7] == [
+        "- **Impact:** The incident lasted 25 s, from 2026-09-21 14:12:50 UTC to 14:13:15. "
+        "etcdtui saw no loss of quorum. etcd on masternode3 was out of service for 25 s.",
+        "- **Cause:** masternode3 is down (seen at 14:12:50).",
+        "- **What was done:** m3 replaced, by ann@desk at 14:13:10.",
+        "- **Data lost:** None while etcdtui was watching (since 14:12:20). "
+        "etcd kept its quorum, and was not restored.",
+        "- **What remains:** Nothing that etcdtui can see. 3/3 members healthy.",
+    ]
+
+
+def test_process_that_has_not_watched_denies_neither_an_outage_nor_a_loss():
+    runs = [make_run(NOW - 900, cause="m3's database is corrupt")]
+    text = format_report(make_incident(make_healthy_view()), NO_LOGS, runs)
+    assert "Whether there was an outage is unknown" in text and "**Data lost:** Unknown" in text
+    assert "**Cause:** m3's database is corrupt" in text
+
+
+def test_fault_that_has_eased_to_advice_remains_but_does_not_prolong_the_incident():
+    eased = replace(SLOW, severity=Severity.ADVICE, summary="Slow from time to time.")
+    changes = [FindingEvent(NOW - 30, True, SLOW), FindingEvent(NOW - 20, True, eased)]
+    text = format_report(
+        Incident(make_healthy_view(), [eased], changes, NOW - 60), NO_LOGS, [make_run(NOW - 25)]
     )
-    text = format_markdown(make_incident(None, timeline, command), journal.list_runs("prod"))
-    assert text.startswith("# Incident on prod\n")
-    assert "| masternode1 | 00000000000000a1 | healthy | leader |" in text or "| masternode1 |" in text
-    assert "**critical**: masternode3 is down. Error: connection refused" in text
-    assert "cleared: masternode3 is down." in text
-    assert text.index("  **critical**: masternode3 is down.") < text.index("cleared: masternode3 is down.")
-    assert "### Maintenance of masternode2" in text
-    assert "masternode1 $ sudo -n etcdctl member list  [exit 1 after 0.5 s, 3 times: refused]" in text
+    assert "is not over" not in text and "  - Slow from time to time." in text
 
 
-def test_report_omits_old_procedures(tmp_path):
-    journal = Journal(tmp_path)
-    procedure = Procedure("x", "x-1", "prod", "Long ago", FakeDecision(), (Step("a", "A", "B"),))
-    run_procedure(procedure, journal, context=FakeContext(make_healthy_view()))
-    later = replace(make_healthy_view(), now=time.time() + NOW + 90_000)
-    assert "Long ago" not in format_markdown(make_incident(later), journal.list_runs())
+def test_report_is_about_the_last_grave_incident():
+    runs = [
+        make_run(NOW - 90_000, "old", cause="old"),
+        make_run(NOW - 9000, loss="A loss."),
+        make_run(NOW - 9),
+    ]
+    text = write_report(runs=runs)
+    assert "old" not in text and "**Data lost:** A loss." in text
 
 
-def test_untrusted_text_cannot_inject_markup_or_escape_codes():
-    nasty = "[x](http://evil) <script> `a` | **b** \x1b[2J # \u202egnp"
-    view = make_healthy_view()
-    member_list = view.members.value
-    assert member_list is not None
-    members = (replace(make_member(1), name=nasty), *member_list.members[1:])
-    view = replace(
-        view, name=nasty, members=replace(view.members, value=replace(member_list, members=members))
-    )
-    command = CommandRecord(1, NOW, "masternode1", "echo '```\n# heading'", "…", 0, 0.1)
-    text = format_markdown(make_incident(view, None, command), ())
-    assert "\x1b" not in text
-    assert "\u202e" not in text
-    assert "<script>" not in text
-    assert "[x](http" not in text
-    assert "````text" in text, "the fence is longer than any in the text"
-    assert not [line for line in text.splitlines() if line.startswith("# heading")]
+def test_summary_has_at_most_20_lines_however_much_happened():
+    findings = [
+        replace(DOWN, key=f"{n}", summary=f"Fault {n}.", code=FindingCode.DISK_FULL) for n in range(50)
+    ]
+    changes = [FindingEvent(NOW - 50, True, finding) for finding in findings]
+    runs = [make_run(NOW - n, loss="A loss.") for n in range(10, 40)]
+    text = format_report(Incident(make_healthy_view(), findings, changes, NOW - 60), NO_LOGS, runs)
+    assert text.splitlines().index("## Timeline") <= 20 and len(text.splitlines()) < 50
 
 
-def test_report_redacts_secrets():
-    command = CommandRecord(
-        1,
-        NOW,
-        "m",
-        "curl -H 'Authorization: Bearer abc123' https://u:pw1@h/ --password=pw2",
-        "…",
-        0,
-        0.1,
-        "token=t0k",
-    )
+def test_outside_text_stays_text_and_loses_its_secrets():
+    nasty = "[x](http://evil) <script> `a` | **b** _c_ \x1b[2J \n# heading \u202egnp --password=pw2"
     timeline = Timeline()
-    record_findings(timeline, NOW, [replace(DOWN, evidence=make_rows("Error", "secret_access_key=s3cr3t"))])
-    text = format_markdown(make_incident(None, timeline, command), ())
-    assert not [word for word in ("abc123", "pw1", "pw2", "t0k", "s3cr3t") if word in text]
+    record_findings(timeline, NOW, [replace(DOWN, summary=nasty)])
+    runs = [make_run(NOW - 9, nasty, cause=nasty, loss=nasty, remaining_work=nasty)]
+    text = write_report(timeline, replace(make_healthy_view(), name=nasty), runs, LogReview(0, gaps=(nasty,)))
+    forbidden = (
+        "\x1b",
+        "\u202e",
+        "<script>",
+        "[x](",
+        "http://",
+        "`a`",
+        "**b**",
+        " _c_",
+        "\n# heading",
+        "pw2",
+    )
+    assert not [part for part in forbidden if part in text]
 
 
 def test_saved_reports_are_private_and_never_overwritten(tmp_path):
@@ -236,52 +214,6 @@ def test_saving_to_an_unwritable_directory_raises_an_error(tmp_path):
     (tmp_path / "file").write_text("")
     with pytest.raises(EtcdTuiError, match="cannot be written"):
         save_report(tmp_path / "file" / "incidents", "prod", "x", NOW)
-
-
-def test_chart_draws_a_bar_for_the_duration_of_each_finding():
-    timeline = Timeline()
-    record_findings(timeline, NOW - 600, [])
-    record_findings(timeline, NOW - 300, [DOWN])
-    record_findings(timeline, NOW - 150, [SLOW])
-    chart = draw_chart(timeline.events, (), NOW - 600, NOW)
-    axis, down, slow = chart
-    assert axis.split() == ["14:03", "14:08", "14:13"]
-    assert all(len(line) <= 76 for line in chart)
-    assert down.startswith("masternode3 is down.") and slow.startswith("masternode2 is slow.")
-    assert len(down) == slow.index("━"), "the second begins where the first ends"
-    assert len(slow) == 76, "the finding is still active"
-    assert down.count("━") == slow.count("━")
-
-
-def test_chart_is_empty_when_there_is_only_advice():
-    timeline = Timeline()
-    record_findings(timeline, NOW, [replace(SLOW, severity=Severity.ADVICE)])
-    assert draw_chart(timeline.events, (), NOW, NOW) == []
-
-
-def test_chart_bar_ends_when_a_finding_is_downgraded_to_advice():
-    timeline = Timeline()
-    record_findings(timeline, NOW - 600, [SLOW])
-    record_findings(timeline, NOW - 300, [replace(SLOW, severity=Severity.ADVICE)])
-    record_findings(timeline, NOW - 200, [])
-    _, slow = draw_chart(timeline.events, (), NOW - 600, NOW)
-    assert 16 <= slow.count("━") <= 19, "half of the time"
-
-
-def test_report_includes_metric_peaks_and_elections():
-    start, history = NOW // 10 * 10 - 20, MetricHistory()
-    for after, name, value in (
-        (0, "a|b", 0.002),
-        (4, "a|b", 0.25),
-        (10, "a|b", FAILED_READ),
-        (12, "c", 0.003),
-    ):
-        history = history.add_sample(GraphMetric.READ, name, start + after, value)
-    history = history.add_events([TimelineEvent(start, True, "c")])
-    lines = format_markdown(make_incident(replace(make_healthy_view(), history=history)), []).splitlines()
-    first = lines.index(r"| From | a\|b | c |") + 2
-    assert [line.split(" | ", 1)[1] for line in lines[first : first + 2]] == ["250 | – |", "failed | 3 |"]
-    assert any(line.endswith("c elected") for line in lines)
 
 
 def test_each_cause_of_a_lasting_fault_is_one_event():

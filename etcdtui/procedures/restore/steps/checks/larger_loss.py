@@ -12,6 +12,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.planning.data_inventory import DataInventory, list_hosts
 from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import Gate, StepContext, keep_ages_current
 from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_restored_revision
 from etcdtui.procedures.restore.decision import (
@@ -36,7 +37,7 @@ def _list_unaccepted_hosts(context: StepContext, decision: RestoreTargets, data:
     return [host for host in list_hosts(data.unread) if host not in accepted]
 
 
-def _list_accepted_hosts(context: StepContext) -> list[str]:
+def _list_accepted_hosts(context: StepContext | RunHistory) -> list[str]:
     """List the hosts whose unreadable data the user gave up at a second question."""
     return str(context.get_accepted(ACCEPTED_UNREADABLE_HOSTS) or "").split()
 
@@ -138,7 +139,7 @@ def make_larger_loss_gate(context: StepContext, decision: RestoreTargets) -> Gat
     )
 
 
-def describe_accepted_loss(decision: RestoreTargets, context: StepContext) -> str:
+def describe_accepted_loss(decision: RestoreTargets, context: StepContext | RunHistory) -> str:
     """Describe what continuing from a survivor loses, including what a second question added."""
     count = context.get_accepted(ACCEPTED_LOST_REVISIONS) or 0
     losses = []

@@ -10,6 +10,7 @@ from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.monitoring.api_servers import probe_watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import WARNING_FACT, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_restored_revision
@@ -122,7 +123,7 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     )
 
 
-def describe_current_loss(decision: RestoreDecision, context: StepContext) -> str:
+def describe_current_loss(decision: RestoreDecision, context: StepContext | RunHistory) -> str:
     """Describe what is lost, including anything written between planning and stopping etcd."""
     later_revisions = (get_safety_copy(context).revision, context.get_accepted(ACCEPTED_LAST_REVISION))
     return describe_loss(
