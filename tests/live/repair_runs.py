@@ -37,7 +37,7 @@ class RepairRun:
         self.events.append(event)
         if not isinstance(event, StepChanged) or not event.choices:
             return
-        gate = self.plan.get_step(event.step).gate
+        gate = event.gate or self.plan.get_step(event.step).gate
         choice = next(
             c
             for c in (UserChoice.NO, UserChoice.PROCEED, UserChoice.RETRY, UserChoice.WAIT)

@@ -69,6 +69,7 @@ class Attendant:
         self._takes_backup = world.random.random() < 0.3
         self._rebooting_user = RebootingUser(world, run)
         self._handle = self._finished = self._question = None
+        self._confirmed_indexes = set()
         self._wait_message = ""  # below a manual task
         self._absence, self._is_over, self._is_cancelling = 0.0, False, False
 
@@ -164,6 +165,8 @@ class Attendant:
             self._progress_at = world.cluster.now
             world.referee.note_progress()
             self._happen(self._take_due(index + 1, Moment.BEFORE), may_pause=True)
+            if index + 1 in self._confirmed_indexes:  # what was aimed at its question follows the answer
+                self._happen(self._take_due(index + 1, Moment.QUESTION), may_pause=True)
             world.intervals.reset()
             world.referee.open_window()
             if self._last_index is not None and index >= self._last_index:
@@ -209,6 +212,7 @@ class Attendant:
             self._progress_at = world.cluster.now
         if question.gate and choice is UserChoice.PROCEED:
             self._run.accept(question.gate, has_quorum=had_quorum)
+            self._confirmed_indexes.add(self._indexes[question.gate.step or question.step])
             if statements.is_about_power(question.gate):
                 by_hand.unplug_old_hosts(world, self._run)
         self._run.has_skipped |= choice is UserChoice.SKIP and not _is_backup(self._steps[index])
@@ -217,7 +221,10 @@ class Attendant:
         handle.answer(UserAnswer(choice, text, question.step))
 
     def _choose(self, question, step):
-        choices, key = question.choices, (step.key, bool(question.gate))
+        choices, key = (
+            question.choices,
+            ((question.gate and question.gate.step) or step.key, bool(question.gate)),
+        )
         self._asked[key] += 1
         if self._asked[key] > MAX_QUESTIONS_PER_STEP or self._is_cancelling:
             return UserChoice.STOP

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdtui.procedures.engine.events import Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.states import StepState, UserChoice
 
 THINKING_SECONDS = 5.0
+AFTER_FAILURE = (UserChoice.RETRY, UserChoice.SKIP, UserChoice.WAIT)  # no answer to an early question
 
 
 class User:
@@ -16,7 +19,7 @@ class User:
     """
 
     def __init__(self, *, takes_backup=True, retries=0):
-        self._takes_backup, self._retries = takes_backup, retries
+        self.takes_backup, self._retries = takes_backup, retries
         self.events = []
         self._reactions, self._answers = [], {}
         self.run = self.program = None  # set by Etcdtui.run
@@ -72,19 +75,31 @@ class User:
         return [event.awaiting for event in self.events if isinstance(event, Progress)]
 
     def __call__(self, event):
+        current_step = getattr(event, "step", "")
+        if self._is_about_later_step(event):
+            event = replace(event, step=event.gate.step)
         self.events.append(event)
         for reaction in [reaction for reaction in self._reactions if reaction[0](event)]:
             self._reactions.remove(reaction)
             reaction[1]()
         if isinstance(event, StepChanged) and event.choices and (answer := self._choose_answer(event)):
-            self.program.runtime.start_thread("user", lambda: self._answer_later(answer))
+            self.program.runtime.start_thread("user", lambda: self._answer_later(answer, current_step))
 
-    def _answer_later(self, answer):
+    def _is_about_later_step(self, event):
+        """An early question goes by the step that it is about, unless its offer of a backup is the point."""
+        if not (isinstance(event, StepChanged) and event.gate and event.gate.step):
+            return False
+        declines = event.gate.optional and not self.takes_backup
+        return "First" not in dict(event.gate.facts) or not (declines or event.step in self._answers)
+
+    def _answer_later(self, answer, step):
         self.program.runtime.sleep(THINKING_SECONDS)
-        self.run.answer(answer)
+        self.run.answer(replace(answer, step=step))
 
     def _choose_answer(self, question):
         planned = self._answers.get(question.step)
+        if planned and question.gate and question.gate.step and planned[0] in AFTER_FAILURE:
+            planned = None
         choice = planned.pop(0) if planned else self._choose_by_default(question)
         if not isinstance(choice, UserChoice):
             return choice
@@ -92,7 +107,7 @@ class User:
         return UserAnswer(choice, question.gate.phrase if is_gate else "a good reason", question.step)
 
     def _choose_by_default(self, question):
-        if not self._takes_backup and question.step in ("take", "backup"):
+        if not self.takes_backup and question.step in ("take", "backup"):
             for choice in (UserChoice.NO, UserChoice.SKIP):
                 if choice in question.choices:
                     return choice

@@ -46,7 +46,6 @@ def make_repair_plan(*argv: str) -> Procedure:
         "masternode3",
         gate=START_GATE,
         goal=Goal(lambda _: pytest.fail("the test plays the engine"), timeout=120.0),
-        confirmed_with_plan=True,
     )
     return replace(fakes.make_backup_plan(), steps=(step,))
 
@@ -177,16 +176,8 @@ async def test_starting_a_plan_that_shows_its_only_command_confirms_it_once() ->
 
 
 @pytest.mark.tier("quick")
-@pytest.mark.parametrize(
-    "plan",
-    [
-        make_repair_plan("sh", "-c", "one\ntwo", "etcdtui-script"),
-        make_repair_plan("echo", *["a-long-argument"] * 120),
-        replace(make_repair_plan(), warning="It is not needed."),
-    ],
-    ids=["script", "longer than the screen", "not recommended"],
-)
-async def test_step_asks_if_the_plan_warns_or_does_not_show_its_whole_command(plan: Procedure) -> None:
+async def test_only_step_asks_if_the_plan_warns() -> None:
+    plan = replace(make_repair_plan(), warning="It is not needed.")
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
         await driver.start_plan()
         await driver.emit([START_QUESTION])
@@ -242,15 +233,11 @@ async def test_held_enter_confirms_nothing_until_it_is_released(phrase: str) -> 
         assert driver.answers == [UserAnswer(UserChoice.PROCEED, phrase, "take")]
 
 
-async def test_enter_is_relabelled_when_a_resize_shows_or_hides_the_whole_command() -> None:
-    plan = make_repair_plan("echo", *["a-long-argument"] * 120)
+async def test_crowded_plan_confirms_its_step_only_with_its_command_on_screen() -> None:
+    plan = replace(make_repair_plan(), summary=tuple((f"Fact {n}", "text") for n in range(30)))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
         await driver.open_plan()
-        assert "⏎ Start the kubelet" not in driver.text
-        await driver.resize(200, 55)
-        await driver.wait_for_text("⏎ Start the kubelet")
-        await driver.resize(80, 24)
-        await driver.wait_for_text(f"⏎ {plan.action}")
+        assert ("⏎ Start the kubelet" in driver.text) == ("$ systemctl start kubelet" in driver.text)
 
 
 async def test_short_plan_on_a_large_screen_shows_the_reason_of_every_step() -> None:
@@ -326,6 +313,29 @@ async def test_result_of_a_restore_with_hosts_off_is_shown_in_full(size: Size) -
         assert driver.screen_name == "StepDetailsScreen"
 
 
+async def test_stopping_a_restore_says_what_stays_down_and_its_result_offers_the_undo() -> None:
+    plan = make_restore_plan(make_restore_survey(make_backup_copy()))
+    stop = next(step for step in plan.steps if step.key.startswith("stop etcd"))
+    async with drive_app(fakes.make_no_quorum_view(), procedures=fakes.FakeProcedures(plan)) as driver:
+        await driver.start_plan()
+        await driver.emit([StepChanged(stop.key, StepState.RUNNING)])
+        await driver.press("c")
+        assert "etcd and the API stay down." in driver.text
+        await driver.press("escape")
+        await driver.emit([Finished(Ending.STOPPED, "Stopped.")])
+        assert "etcd and the API stay down." in driver.text and "B Undo" in driver.text
+
+
+async def test_early_question_shows_the_command_of_its_own_step() -> None:
+    plan = make_repair_plan()
+    plan = replace(plan, steps=(Step("first", "Prepare", ""), *plan.steps))
+    gate = replace(START_GATE, kind=GateKind.PHRASE, phrase="prod", step="start")
+    async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
+        await driver.start_plan()
+        await driver.emit([StepChanged("first", StepState.WAITING, "", (UserChoice.PROCEED,), gate)])
+        assert "systemctl start kubelet" in driver.text and "runs this on masternode3" in driver.text
+
+
 async def test_step_that_asks_before_its_usual_time_does_not_call_that_a_time_limit() -> None:
     plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
@@ -336,7 +346,7 @@ async def test_step_that_asks_before_its_usual_time_does_not_call_that_a_time_li
 
 async def test_footer_names_the_action_of_a_question_whose_checks_are_running() -> None:
     plan = make_repair_plan()
-    plan = replace(plan, steps=(replace(plan.steps[0], confirmed_with_plan=False),))
+    plan = replace(plan, steps=(*plan.steps, Step("wait", "Wait for etcd", "")))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
         await driver.start_plan()
         await driver.emit([Progress("start", 1.0, awaiting="Checking")])

@@ -200,7 +200,8 @@ class Console:
         step = self.procedure.get_step(question.step)
         if UserChoice.PROCEED in choices:
             gate = question.gate or step.gate
-            if step.needs_screen or gate.has_changed or GateKind.PHRASE in {step.gate.kind, gate.kind}:
+            subject = self.procedure.get_step(gate.step or step.key)
+            if subject.needs_screen or gate.has_changed or GateKind.PHRASE in {subject.gate.kind, gate.kind}:
                 self._needs_user = True
             elif self.yes:
                 return UserAnswer(UserChoice.PROCEED, step=question.step)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -20,6 +20,11 @@ from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.api_writes import run_api_writes
 from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, has_only_paused
+from etcdtui.procedures.engine.early_questions import (
+    is_still_answered,
+    list_steps_to_confirm_early,
+    merge_offer,
+)
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Event, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
@@ -43,6 +48,7 @@ from etcdtui.procedures.engine.procedure import (
     LocalWork,
     Procedure,
     Step,
+    cover_gate,
     describe_remaining_work,
 )
 from etcdtui.procedures.engine.remaining_tasks import read_tasks
@@ -173,6 +179,7 @@ class _StepSequence:
         )
         self._watch = RunWatch(procedure, session, self._checker.context, self._locks)
         self._current_step: Step | None = None
+        self._early_answers: dict[str, Gate] = {}  # by the key of their step
         self._work_result = CheckResult(True, "")  # result of the last LocalWork or ApiWrites
 
     def run(self) -> Finished:
@@ -303,6 +310,8 @@ class _StepSequence:
                 self._session.set_step_state(step, StepState.DONE, done.result.reason, facts=facts)
                 return
             except Skipped as skipped:
+                if not skipped.facts.get("not_needed"):  # the user may have counted on this step
+                    self._early_answers.clear()
                 self._session.set_step_state(step, StepState.SKIPPED, skipped.message, facts=skipped.facts)
                 return
             else:
@@ -431,30 +440,69 @@ class _StepSequence:
         raise EndRun(Ending.STOPPED, Advice(f"Stopped before “{step.title}”:", reason), code)
 
     def _check_and_confirm(self, step: Step, step_history: StepHistory) -> None:
-        """Check the step and get its confirmation. If that was asked for, check again."""
+        """Check the step, and get its confirmation and those that can be given early. Then check again."""
+
+        def check_again() -> None:
+            self._checker.invalidate_refresh()
+            self._enforce_checks(step, step_history)
+
         self._enforce_checks(step, step_history)
         if late_gate := self._resolve_late_gate(step):
             confirm_gate(self._session, step, late_gate)
-            self._checker.invalidate_refresh()
-            self._enforce_checks(step, step_history)
-        since_checks = Stopwatch(self._session.runtime)
-        gate = self._resolve_gate(step)
-        while gate.kind is not GateKind.NONE:
-            confirm_gate(self._session, step, gate)
-            self._checker.invalidate_refresh()
-            self._enforce_checks(step, step_history)
-            since_checks = Stopwatch(self._session.runtime)
-            if not gate.accepts:
-                break
-            gate = replace(self._resolve_gate(step), has_changed=True)
-            if gate.accepts.items() <= self._session.history.accepted.items():
-                break
+            check_again()
+        since_checks, answer_count = Stopwatch(self._session.runtime), self._session.answer_count
+        gate = self._resolve_open_gate(step)
+        self._ask_with_later_steps(step, gate)
+        while self._session.answer_count != answer_count:
+            check_again()
+            since_checks, answer_count = Stopwatch(self._session.runtime), self._session.answer_count
+            if gate.accepts:
+                gate = replace(self._resolve_gate(step), has_changed=True)
+                if not gate.accepts.items() <= self._session.history.accepted.items():
+                    confirm_gate(self._session, step, gate)
         if since_checks.seconds > self._session.intervals.max_precheck_age:
             self._enforce_checks(step, step_history)
 
+    def _resolve_open_gate(self, step: Step) -> Gate:
+        """Return the step's question, unless the user has answered it early and it is still the same."""
+        gate, answered = self._resolve_gate(step), self._early_answers.get(step.key)
+        if answered is None or gate.kind is GateKind.NONE:
+            return gate
+        if is_still_answered(gate, answered, self._session.history.accepted):
+            return Gate()
+        del self._early_answers[step.key]
+        return replace(gate, has_changed=True)
+
+    def _ask_with_later_steps(self, step: Step, gate: Gate) -> None:
+        """Ask the step's question, and then those of later steps that are known by now."""
+        early_gates = list(self._resolve_early_gates(step))
+        if gate.as_fact and early_gates and early_gates[0].kind is GateKind.PHRASE:
+            first = early_gates.pop(0)
+            confirm_gate(self._session, step, merge_offer(gate, first))
+            self._early_answers[first.step] = first
+        elif gate.kind is not GateKind.NONE:
+            confirm_gate(self._session, step, gate)
+        for early_gate in early_gates:
+            confirm_gate(self._session, step, early_gate)
+            self._early_answers[early_gate.step] = early_gate
+
+    def _resolve_early_gates(self, step: Step) -> Iterator[Gate]:
+        for later in list_steps_to_confirm_early(self._procedure, step, self._session.history):
+            if later.key in self._early_answers:
+                continue
+            if later.already_done and self._checker.run_check(step, later.already_done, "Checking").allowed:
+                continue
+            try:  # under the current step's key, for the progress on the screen
+                gate = self._checker.resolve_gate(replace(later, key=step.key, already_done=None))
+            except EtcdTuiError:  # it is asked once its step is reached
+                continue
+            if gate.kind is not GateKind.NONE and not gate.is_task:
+                yield replace(gate, step=later.key)
+
     def _resolve_late_gate(self, step: Step) -> Gate | None:
         procedure, history = self._procedure, self._session.history
-        pause = find_pause_to_confirm(procedure, step, history, self._cluster.view())
+        asking_step = cover_gate(step) if step.key in self._early_answers else step
+        pause = find_pause_to_confirm(procedure, asking_step, history, self._cluster.view())
         if pause is None:
             return None
         return self._resolve_gate(

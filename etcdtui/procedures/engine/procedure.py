@@ -242,6 +242,9 @@ class Gate:
     command: str = ""
     action: str = "Continue"
     accepts: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    is_task: bool = False  # it asks for work by hand, which must not be done before its step is reached
+    as_fact: str = ""  # of a routine offer: a phrase that is asked at the same time shows this in its place
+    step: str = ""  # set by the engine if it asks ahead of that step; see ``early_questions``
     has_changed: bool = False  # set by the engine when it asks again; only a person can answer that
     rebuild: Callable[[], Gate] | None = field(default=None, compare=False)
 
@@ -437,8 +440,6 @@ class Step:
     make_gate: GateFactory | None = None
     may_need_no_input: bool = False  # the plan says “if needed” of its question or manual task
     covered_gate: Gate | None = None  # see ``cover_gate``
-    # If it is the first step and the plan shows its whole command, starting the plan answers its question.
-    confirmed_with_plan: bool = False
     # Only a person can answer its question, so without the dashboard the answer is no.
     needs_screen: bool = False
     # A resumed run repeats this confirmation, unless the step with this key has started.

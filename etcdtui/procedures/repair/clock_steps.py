@@ -112,7 +112,6 @@ def make_clock_steps(decision: RepairDecision) -> tuple[Step, ...]:
                 action=action,
             ),
             needs_screen=True,
-            confirmed_with_plan=True,
             already_done=_check_clock_in_sync(decision),
             goal=Goal(_check_clock_in_sync(decision), CLOCK_SYNC_TIMEOUT, needs_pod=False),
             cancel_note="The run stops. The clock is unchanged.",

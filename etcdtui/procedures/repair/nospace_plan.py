@@ -82,7 +82,6 @@ from etcdtui.procedures.repair.nospace_gain import (
 )
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
 from etcdtui.procedures.replace.steps.backup_steps import (
-    BACKUP_OFFER_SUMMARY,
     describe_reused_backup,
     has_backup_from_offer,
 )
@@ -96,6 +95,7 @@ KIND = "nospace"
 _INTENT = Intent(Action.CLEAR_NOSPACE)
 INSUFFICIENT_GAIN_WARNING = "This will not free enough space. Delete what you do not need, then plan again."
 NEEDS_SSH_REASON = "it needs SSH, because this alarm prevents creating a debug pod"
+BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
 FORCED_OFFER_SUMMARY = f"{BACKUP_OFFER_SUMMARY}; forced, so it is marked as possibly dirty"
 _NO_LOCK_ROW = ("Lock", "none: make sure that nobody else is working on the cluster")
 COMPACTION_TIMEOUT = 600.0  # seconds for the members to finish freeing pages

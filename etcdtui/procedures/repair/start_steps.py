@@ -149,7 +149,6 @@ def make_kubelet_steps(decision: RepairDecision) -> tuple[Step, ...]:
         explanation,
         gate,
         StepChange("the kubelet was started", planned="the kubelet is running"),
-        confirmed_with_plan=not stops_etcd,
     )
     if decision.source:  # its etcd is running, and the condition "same cause" refuses once it has stopped
         return _make_running_members_manifest_step(decision), step
@@ -204,7 +203,6 @@ def make_container_steps(decision: RepairDecision) -> tuple[Step, ...]:
             "Stop the container",
         ),
         StepChange("etcd's container was stopped", planned="etcd runs in a new container"),
-        confirmed_with_plan=True,
     )
 
 
@@ -299,9 +297,10 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
     """
     gate = _make_confirm_gate(
         decision,
-        f"Put etcd's manifest back on {decision.host}? First find out who removed it, and why.",
+        f"Put etcd's manifest back on {decision.host}?",
         "Put it back",
         ("From", decision.source),
+        ("First", "find out who removed it, and why"),
     )
     if not decision.listed:
         prompt = (
@@ -402,8 +401,6 @@ def _make_command_steps(
     explanation: str,
     gate: Gate,
     change: StepChange,
-    *,
-    confirmed_with_plan: bool = False,
 ) -> tuple[Step, ...]:
     """Return the single step that runs the repair command."""
     step = Step(
@@ -424,6 +421,5 @@ def _make_command_steps(
         skippable=False,
         estimate=30.0,
         changes=(replace(change, host=decision.host),),
-        confirmed_with_plan=confirmed_with_plan,
     )
     return (step,)

@@ -63,7 +63,7 @@ from etcdtui.procedures.obstacle_checks import (
     refuse_for,
 )
 from etcdtui.procedures.replace.decision import ReplaceDecision
-from etcdtui.procedures.replace.sole_backup import BackupRisk, list_backup_risks
+from etcdtui.procedures.replace.sole_backup import BackupRisk, accept_backup_risks, list_backup_risks
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
@@ -454,6 +454,7 @@ def _build_removal_gate(
         ),
         command=f"etcdctl member remove {target.hex_id}",
         action="Remove",
+        accepts={f"remove {target.hex_id}": True} | accept_backup_risks(risks),
     )
 
 

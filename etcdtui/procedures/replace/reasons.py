@@ -20,7 +20,7 @@ from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement, Re
 from etcdtui.procedures.replace.outage import find_unread_fact
 from etcdtui.procedures.replace.providers import KeptHostProvider, get_provider
 from etcdtui.procedures.replace.sole_backup import list_backup_risks, list_discarded_hosts
-from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
+from etcdtui.procedures.replace.steps.backup_steps import describe_reused_backup
 from etcdtui.procedures.replace.steps.pool_steps import list_waiting_pools
 from etcdtui.text import format_count, join_with_and, sanitize
 
@@ -82,7 +82,7 @@ def _summarize_host(decision: ReplaceDecision) -> str:
 def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:
     if replacement.no_backup_reason:
         return "not possible now; take one when a second member has joined"
-    new_backup = BACKUP_OFFER_SUMMARY if replacement.backup else "not possible from here (press d on step 2)"
+    new_backup = "taken first" if replacement.backup else "not possible from here (press d on step 2)"
     if replacement.needs_forced_backup:
         new_backup = "you force one first, because a rollout is open"
     risks = [

@@ -62,6 +62,11 @@ def list_backup_risks(view: ClusterView, *hosts: str) -> list[BackupRisk]:
     ]
 
 
+def accept_backup_risks(risks: Iterable[BackupRisk]) -> dict[str, bool]:
+    """Return the ``accepts`` with which a question is asked again if it would name a new risk."""
+    return {f"backup: {risk.clause}": True for risk in risks}
+
+
 def list_discarded_hosts(members: Iterable[ReplaceDecision]) -> list[str]:
     """Leave out the hosts on which only etcd's data is renewed, because their backups stay."""
     return [member.host for member in members if member.gets_new_node or not member.stops_etcd]
@@ -77,7 +82,9 @@ def add_backup_risks(step: Step, replacement: Replacement) -> Step:
         gate = step.make_gate(context) if step.make_gate else step.gate
         if gate.kind is GateKind.NONE:
             return gate
-        facts = (("Backup", risk.clause) for risk in list_backup_risks(context.view(), *hosts))
-        return replace(gate, facts=(*gate.facts, *facts))
+        risks = list_backup_risks(context.view(), *hosts)
+        facts = (*gate.facts, *(("Backup", risk.clause) for risk in risks))
+        accepts = {**gate.accepts, **accept_backup_risks(risks)} if gate.accepts else {}
+        return replace(gate, facts=facts, accepts=accepts)
 
     return replace(step, make_gate=make_gate)

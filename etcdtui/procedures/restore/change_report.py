@@ -24,7 +24,6 @@ from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import UNDO_KIND
 from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.states import Ending
-from etcdtui.text import join_with_and
 
 RESTORE_AND_UNDO_KINDS = (*RESTORE_KINDS, UNDO_KIND)
 
@@ -87,33 +86,16 @@ def add_change_report(procedure: Procedure) -> Procedure:
 
 
 def summarise_changes(procedure: Procedure, history: RunHistory) -> str:
-    """Summarise the changes of a run that ended early. The advice comes first, because the paths are long."""
+    """Say what a run that ended early leaves to do. The journal and the screen list its changes."""
     changes = procedure.list_changes(history)
-    messages = [_describe_host_changes(host, host_changes) for host, host_changes in _group_by_host(changes)]
-    if not messages:
-        messages = [NO_CHANGES_MESSAGE]
     if procedure.kind not in RESTORE_KINDS:  # it is the undo of a restore
-        messages.insert(0, "The undo is not finished.")
-    elif history.watched and not may_have_started_etcd(history.get_step(step_keys.SCRIPT)):
+        return Advice("The undo is not finished.", "" if changes else NO_CHANGES_MESSAGE)
+    if history.watched and not may_have_started_etcd(history.get_step(step_keys.SCRIPT)):
         # With a host that came back, the old cluster may regain quorum, and an undo is then refused.
-        messages.insert(0, cite_hint("Abandon it, and take the next step", format_key(WriteKey.ABANDON)))
-    elif changes:
-        messages.insert(0, advise_undoing() if _needs_undo(changes) else "Nothing needs to be undone.")
-    return Advice(*messages)
-
-
-def _describe_host_changes(host: str, changes: list[StepChange]) -> str:
-    """Describe the changes on one host. For moved files, only the new path is given."""
-    certain_paths = [change.moved_to for change in changes if change.moved_to and change.is_certain]
-    uncertain_paths = [change.moved_to for change in changes if change.moved_to and not change.is_certain]
-    clauses = []
-    if certain_paths:
-        clauses.append(f"moved to {join_with_and(certain_paths)}")
-    if uncertain_paths:
-        clauses.append(f"possibly moved to {join_with_and(uncertain_paths)}")
-    clauses += [change.clause for change in changes if not change.moved_to]
-    location = f"On {host}" if host else "Through the API"
-    return f"{location}: {'; '.join(clauses)}."
+        return cite_hint("Abandon it, and take the next step", format_key(WriteKey.ABANDON))
+    if not changes:
+        return NO_CHANGES_MESSAGE
+    return advise_undoing() if _needs_undo(changes) else "Nothing needs to be undone."
 
 
 def _group_by_host(changes: Iterable[StepChange]) -> Iterator[tuple[str, list[StepChange]]]:
@@ -136,7 +118,7 @@ def _read_changes(run: RunRecord) -> tuple[StepChange, ...] | None:
 
 
 def advise_undoing() -> str:
-    return f"To undo it, abandon it, then {format_key(WriteKey.UNDO_RESTORE)}."
+    return cite_hint("It can be undone", format_key(WriteKey.UNDO_RESTORE))
 
 
 def _advise_finishing_undo(run: RunRecord) -> str:

@@ -288,8 +288,8 @@ class ProcedureController:
     def abandon(self, run: InterruptedRun) -> None:
         self.interrupted.ask_to_abandon(run)
 
-    def undo(self, run: InterruptedRun) -> None:
-        self.interrupted.undo(run)
+    def undo(self, run_id: str) -> None:
+        self.interrupted.undo(run_id)
 
     def confirm_quit(self, quit_app: Callable[[], None]) -> None:
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen

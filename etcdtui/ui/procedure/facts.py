@@ -19,8 +19,8 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.plan_lines import format_fallback_note
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
-from etcdtui.procedures.typed_command import format_typed_command, is_abridged
-from etcdtui.text import format_shell_command, format_short_duration, join_with_and, sanitize
+from etcdtui.procedures.typed_command import format_typed_command
+from etcdtui.text import format_short_duration, join_with_and, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step
 from etcdtui.ui.procedure.commands import (
@@ -28,7 +28,6 @@ from etcdtui.ui.procedure.commands import (
     format_exact_command,
     list_user_commands,
     render_gate_commands,
-    render_own_command,
     render_user_command,
 )
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
@@ -119,7 +118,7 @@ def _render_facts_for_state(
     if gate.kind is not GateKind.NONE:
         lines = render_labelled_facts(gate.refresh().facts, width)
         if not lines:
-            lines = _render_instructions(step, gate, width)
+            lines = _render_instructions(run.get_gate_subject(step), gate, width)
         if lines:
             lines.append(())
         return [*lines, *_render_confirmation(run, width)]
@@ -236,12 +235,13 @@ def _render_confirmation(run: DisplayedRun, width: int) -> list[Line]:
     step, gate = run.current_step, run.gate
     if step is None or gate.kind is GateKind.NONE:
         return []
-    lines = render_gate_commands(run.procedure, step, gate, width)
+    lines = render_gate_commands(run.procedure, run.get_gate_subject(step), gate, width)
     if gate.kind is GateKind.PHRASE:
         prompt: Line = (
             ("Type ", Role.PLAIN),
             *_render_phrase(gate.phrase),
             (" and press Enter:", Role.PLAIN),
+            *((("  (tab, x: go without the backup)", Role.MUTED),) if gate.optional else ()),
         )
         if lines:
             lines.append(())
@@ -256,12 +256,9 @@ def _render_phrase(phrase: str) -> Line:
 
 
 def render_plan_command(run: DisplayedRun, width: int) -> list[Line]:
-    """Render the whole command that starting the plan confirms. Return nothing if it confirms none."""
+    """Render the command that starting the plan confirms, as its question would."""
     step = run.step_to_confirm_with_plan
-    if step is None or format_shell_command(step.argv) != format_exact_command(step):
-        return []
-    command = format_exact_command(step) if is_abridged(step.argv) else format_typed_command(step.argv)
-    return [(), *render_own_command(command, step.host, width)]
+    return [(), *render_gate_commands(run.procedure, step, step.gate, width)] if step else []
 
 
 def _render_choices(run: DisplayedRun, step: Step, width: int) -> list[Line]:

@@ -143,7 +143,7 @@ class InterruptedRuns:
             if choice == "abandon":
                 self.ask_to_abandon(run)
             elif choice == "undo":
-                self.undo(run)
+                self.undo(run.id)
 
         messages = [text for text in (describe_interrupted_state(run), offer.refusal) if text]
         question = QuestionScreen(run.message, messages, options, tuple(run.details), title="Interrupted")
@@ -175,10 +175,10 @@ class InterruptedRuns:
         screen = PhraseScreen("Take this run over?", (run.message, run.current_state), run.takeover_phrase)
         self.app.push_screen(screen, handle_phrase)
 
-    def undo(self, run: InterruptedRun) -> None:
+    def undo(self, run_id: str) -> None:
         self.drop_offers()
         self._pages.close_screen()
-        self.app.post_message(UndoRequested(run.id))
+        self.app.post_message(UndoRequested(run_id))
 
     def ask_to_abandon(self, run: InterruptedRun) -> None:
         """Ask for a reason, and abandon the run."""

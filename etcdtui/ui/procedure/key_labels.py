@@ -25,6 +25,8 @@ def make_key_labels(run: DisplayedRun, confirmed_step: Step | None, *, asks_reas
         labels["enter"] = "Submit reason"
     elif run.gate.kind is not GateKind.NONE:
         labels["enter"] = run.gate.action
+        if run.gate.step and run.gate.optional:
+            labels["x"] = "Skip the backup"
     elif UserChoice.PROCEED in run.list_choices():
         labels["enter"] = "Continue"
     elif run.upcoming_gate.kind is not GateKind.NONE:

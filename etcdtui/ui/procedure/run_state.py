@@ -9,12 +9,14 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from etcdtui.advice_text import change_sentences
+from etcdtui.procedures.engine.cluster_changes import changes_cluster
 from etcdtui.procedures.engine.events import Event, Notice, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Procedure, Step
+from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.run_outcome import RunEnd
-from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import format_short_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui import keys
 from etcdtui.ui.ports import EngineHandle, InterruptedRun
@@ -107,6 +109,7 @@ class DisplayedRun:
         self.phases = group_into_phases(procedure.steps)
         self.earlier: EarlierDurations | None = None  # None until the journal is read
         self.confirmed_with_plan: Step | None = None  # the step whose command the user saw before starting
+        self.confirmed_keys: set[str] = set()  # of the steps that the user has confirmed early
         self.plan_full_verification: Callable[[], None] | None = None  # if its plan offers that
         self.previous_result: DisplayedRun | None = None  # the result from which this plan was opened
         self.short_names: dict[str, str] = {}  # set once, because nodes come and go during a run
@@ -183,13 +186,17 @@ class DisplayedRun:
             return Gate()
         return record.gate or step.gate
 
+    def get_gate_subject(self, step: Step) -> Step:
+        """Return the step that the question at ``step`` is about, which is a later one if it comes early."""
+        return self.procedure.get_step(self.gate.step or step.key)
+
     @property
     def upcoming_gate(self) -> Gate:
         """The question that follows the current step's checks, if already known."""
         step = self.current_step
         if step is None or not self.is_running or step.make_gate is not None:
             return Gate()
-        if step is self.confirmed_with_plan:
+        if step is self.confirmed_with_plan or step.key in self.confirmed_keys:
             return Gate()
         record = self.records[step.key]
         return step.gate if record.is_prechecking and record.state is StepState.PENDING else Gate()
@@ -227,6 +234,8 @@ class DisplayedRun:
         self._last_event_at = now
 
     def record_answer(self, answer: UserAnswer) -> None:
+        if answer.choice is UserChoice.PROCEED and self.gate.step:
+            self.confirmed_keys.add(self.gate.step)
         self.records[answer.step].record_answer(answer.choice)
         self.withdraw_plan_confirmation()
         self._last_event_at = self.clock()
@@ -240,12 +249,25 @@ class DisplayedRun:
         return self.finished is not None and bool(self.finished.incomplete)
 
     @property
+    def has_changed_cluster(self) -> bool:
+        return any(
+            changes_cluster(self.procedure, step)
+            and (self.records[step.key].has_run or self.records[step.key].state is StepState.DONE)
+            for step in self.procedure.steps
+        )
+
+    @property
+    def is_unfinished_restore(self) -> bool:
+        has_ended_early = self.finished is not None and self.finished.ending is not Ending.DONE
+        return has_ended_early and self.procedure.kind in RESTORE_KINDS and self.has_changed_cluster
+
+    @property
     def step_to_confirm_with_plan(self) -> Step | None:
-        """The first step, if starting the plan may also confirm it."""
-        step = self.procedure.steps[0]
+        """The only step, if starting the plan may also confirm it."""
+        step, *other_steps = self.procedure.steps
         is_plain_question = step.gate.kind is GateKind.CONFIRM and step.make_gate is None
         is_new_plan = not (self.has_started or self.resumed or self.procedure.warning)
-        return step if step.confirmed_with_plan and is_plain_question and is_new_plan else None
+        return step if is_plain_question and is_new_plan and not other_steps else None
 
     @property
     def is_question_already_confirmed(self) -> bool:

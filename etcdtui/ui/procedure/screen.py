@@ -41,7 +41,8 @@ from etcdtui.ui.procedure.next_plan import find_next_plan, render_next_step
 from etcdtui.ui.procedure.panes import RunPanes, count_reserved_rows, count_spare_member_rows
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.procedure.step_list import StepList
-from etcdtui.ui.rendering.styled_text import Line
+from etcdtui.ui.procedure.stopping import describe_what_stays_down
+from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
@@ -83,8 +84,8 @@ class ProcedureScreen(BasePage):
         self._followed_step_key: str | None = None  # the step that the cursor last moved to
         self._reason_for: UserChoice | None = None  # the choice whose reason is being typed
         self._error_message = ""
-        # The step key, and the choice that needs a reason, that the input field is for
-        self._input_target: tuple[str, UserChoice | None] | None = None
+        # The step key, the phrase, and the choice that needs a reason, that the input field is for
+        self._input_target: tuple[str, str, UserChoice | None] | None = None
         self._typed_before_prompt = False
         self._bindings_state: object = None  # the state that the footer was built from
         self._shown_at = 0.0  # time at which this plan appeared, by the run's clock
@@ -240,9 +241,10 @@ class ProcedureScreen(BasePage):
         fact_lines = self._fit_facts(width, free_rows)
         if self.run.finished is not None and not fact_lines[-1]:
             fact_lines.pop()  # the blank line below a result is dropped if the row is needed
-        return shorten_to_height(
-            render_run_banner(self.run, width), max(MIN_BANNER_ROWS, free_rows - len(fact_lines[1:]))
-        )
+        lines = render_run_banner(self.run, width)
+        if self.run.finished is not None and (outage := self._describe_what_is_down()):
+            lines = [*wrap_line(((outage, Role.BAD),), width), *lines]
+        return shorten_to_height(lines, max(MIN_BANNER_ROWS, free_rows - len(fact_lines[1:])))
 
     def _render_facts(self, width: int) -> list[Line]:
         """Render the facts. The blank line above them is dropped if they or the plan's steps need its row."""
@@ -291,13 +293,13 @@ class ProcedureScreen(BasePage):
         wants_phrase = (phrase_is_upcoming or self._get_required_phrase() != "") and self._reason_for is None
         needs_input = wants_phrase or self._reason_for in self.run.list_choices()
         step = self.run.current_step
-        target = (step.key, self._reason_for) if step is not None and needs_input else None
+        phrase = sanitize(self._get_required_phrase() or self.run.upcoming_gate.phrase)
+        target = (step.key, phrase, self._reason_for) if step is not None and needs_input else None
         if target != self._input_target:
             # Text typed during the checks is kept when they end.
             self._input_target = target
             self._typed_before_prompt = phrase_is_upcoming
             self.answer_input.value = ""
-            phrase = sanitize(self._get_required_phrase() or self.run.upcoming_gate.phrase)
             self.answer_input.placeholder = (
                 f"type {phrase} here" if wants_phrase else "the reason, in a few words"
             )
@@ -346,6 +348,8 @@ class ProcedureScreen(BasePage):
             choice = UserChoice(str(parameters[0]))
             is_optional = run.upcoming_gate.optional or run.optional_step is not None
             return choice in run.list_choices() or (choice is UserChoice.NO and is_optional)
+        if action == "undo" and run.finished is not None:
+            return run.is_unfinished_restore
         if action in ("resume", "abandon", "undo"):
             interruption = None if run.has_started else run.interruption
             return interruption is not None and (action != "undo" or interruption.can_undo)
@@ -435,6 +439,10 @@ class ProcedureScreen(BasePage):
             consequence = step.cancel_note
         self._confirm_stop(consequence, lambda: self.app.controller.cancel(run, step.key if step else ""))
 
+    def _describe_what_is_down(self) -> str:
+        state = self.app.live_state
+        return describe_what_stays_down(self.run, state.assessment) if state else ""
+
     def _confirm_stop(self, consequence: str, stop: Callable[[], None]) -> None:
         def handle_choice(choice: str | None) -> None:
             self._pause_started_at = self.run.clock()  # a question may have appeared behind the dialog
@@ -445,7 +453,7 @@ class ProcedureScreen(BasePage):
         self.app.push_screen(
             QuestionScreen(
                 f"Stop the {noun}?",
-                (consequence,),
+                tuple(filter(None, (self._describe_what_is_down(), consequence))),
                 (
                     AnswerOption("on", "esc", "Keep running"),
                     AnswerOption("cancel", "c", f"Stop the {noun}", dangerous=True),
@@ -468,8 +476,7 @@ class ProcedureScreen(BasePage):
             self.app.controller.abandon(self.run.interruption)
 
     def action_undo(self) -> None:
-        if self.run.interruption is not None:
-            self.app.controller.undo(self.run.interruption)
+        self.app.controller.undo(self.run.procedure.id)
 
     def action_verify_fully(self) -> None:
         if self.run.plan_full_verification is not None:

@@ -193,7 +193,8 @@ def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) ->
     """Return the note after a phase's title: the input that it will need, or its progress and duration."""
     if state is StepState.PENDING:
         confirmed_step = run.step_to_confirm_with_plan or run.confirmed_with_plan
-        return describe_user_input(tuple(step for step in phase.steps if step is not confirmed_step))
+        open_steps = (step for step in phase.steps if step.key not in run.confirmed_keys)
+        return describe_user_input(tuple(step for step in open_steps if step is not confirmed_step))
     if state is StepState.SKIPPED:
         was_needed = not all(run.records[step.key].already_done for step in phase.steps)
         return state.value if was_needed else f"{state.value}, already done"

@@ -152,10 +152,9 @@ def take_backup(user, stage):
 
 def repair_member(user, dashboard, stage):
     (fault,) = stage.blocks
-    stage.promises("its manifest is missing", "Enter to start it, and Enter again", "Press Escape")
+    stage.promises("its manifest is missing", "and Enter to put the manifest back", "Press Escape")
     expect_after(dashboard, lambda: user.run_on_node(fault), "2/3 healthy", "manifest is missing", "F Repair")
     expect_after(dashboard, *stage.keys, "nothing has run")
-    expect_after(dashboard, ENTER, "waiting for you", f"manifest back on {NODE}?")
     expect_after(dashboard, ENTER, "✓ done", f"{NODE} is healthy")
     expect_after(dashboard, ESCAPE, "3/3 healthy")
 

@@ -429,7 +429,7 @@ def test_replacement_names_the_newest_backup_if_only_the_replaced_host_has_it(si
     etcdtui.complete(plan, user)
     questions = " ".join(format_gate(question.gate) for question in user.questions if question.gate)
     assert (f"the newest, {stamp}, is only on {NODE_3}" in questions) is is_named
-    offer = next(question for question in user.questions if question.step == "take")
+    offer = user.questions[0]
     assert (UserChoice.NO not in offer.choices) is is_named
 
 
@@ -476,10 +476,11 @@ def lose_host_before_start(cluster, etcdtui):
 
 def run_until_removal(etcdtui, plan, *answers):
     """Return the questions about taking a backup, and the text of the removal's question."""
-    user = User(takes_backup=False).answers("take", *answers).leave_at("remove", StepState.WAITING)
+    user = User(takes_backup=False).answers("take", *answers).leave_at("remove", StepState.DONE)
     etcdtui.run(plan, user)
     offers = [question for question in user.questions if question.step == "take"]
-    return offers, format_gate(user.questions[-1].gate)
+    removals = [q.gate for q in user.questions if q.gate and q.gate.phrase == NODE_3]
+    return offers, format_gate(removals[-1])
 
 
 @CI
@@ -491,10 +492,9 @@ def test_backup_cannot_be_declined_if_the_replaced_host_was_never_searched(simul
         == f"required, because {NODE_3} could not be searched, and may have the only one"
     )
     (offer,), removal = run_until_removal(etcdtui, plan)
-    assert offer.choices == (UserChoice.PROCEED, UserChoice.STOP) and "It is required" in offer.message
-    assert f"{NODE_3} could not be searched" in format_gate(offer.gate)
+    assert offer.choices == (UserChoice.PROCEED, UserChoice.STOP)
+    assert f"{NODE_3} could not be searched" in removal and "a new backup is taken" in removal
     assert find_latest_verified_backup(etcdtui.wait(1), off_cluster=True)
-    assert "could not be searched" not in removal
 
 
 @CI
@@ -531,7 +531,7 @@ def test_slow_download_of_a_required_backup_can_be_skipped(simulate, monkeypatch
 
     monkeypatch.setattr(host_files, "download_from_host", download_until_skipped)
     etcdtui.complete(plan, user)
-    assert [question.step for question in user.questions][:2] == ["take", "backup"]
+    assert [question.step for question in user.questions][2:3] == ["backup"]
     (backup,) = etcdtui.wait(30).known_backups
     assert list(backup.location_labels) == [plan.decision.backup.host] and len(cluster.voting_hosts) == 3
 
@@ -555,7 +555,7 @@ def test_backup_is_not_verified_after_its_failed_download_was_skipped(simulate, 
 
     monkeypatch.setattr(host_files, "download_from_host", fail)
     etcdtui.complete(plan, user.answers("bring", UserAnswer(UserChoice.SKIP, "no space", "bring")))
-    assert [question.step for question in user.questions][:3] == ["take", "bring", "backup"]
+    assert [question.step for question in user.questions][2:4] == ["bring", "backup"]
 
 
 @pytest.mark.parametrize("directory", [".", "night 1"])

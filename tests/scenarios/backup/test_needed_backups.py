@@ -208,7 +208,8 @@ def test_question_about_the_machine_names_the_backup_that_goes_with_it(simulate,
     cluster, etcdtui = simulate(delays=SHORT_DELAYS)
     take_cron_backup(cluster, NODE_2)
     monkeypatch.setattr(host_files, "download_from_host", fail)
-    user = User(takes_backup=False).answers("bring", UserChoice.SKIP).answers("machine old", UserChoice.STOP)
+    user = User(takes_backup=False).answers("bring", UserChoice.SKIP)
+    user.answers("machine old", UserChoice.PROCEED, UserChoice.STOP)
     plan = etcdtui.plan(ReplaceRequest(0xA2, exchange=True))
     # As if no other host could take it.
     decision = replace(plan.decision, backup=replace(plan.decision.backup, host=NODE_2))

@@ -573,7 +573,7 @@ def test_start_of_a_kubelet_states_the_outage_if_no_manifest_is_found(simulate):
         files.move(path, f"/root/lost-{number}")
     plan = etcdtui.plan(REQUEST)
     assert plan.outage.when == "until etcd's manifest is back"
-    assert plan.steps[0].gate.phrase == OUTAGE_PHRASE and not plan.steps[0].confirmed_with_plan
+    assert plan.steps[0].gate.phrase == OUTAGE_PHRASE
 
 
 @pytest.mark.tier("ci")

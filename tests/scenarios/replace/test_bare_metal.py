@@ -29,12 +29,12 @@ from tests.support.procedures.bare_metal import (
     describe_server,
     get_host,
     kill_bmc,
-    list_phrases,
     make_user,
     plan_replacement,
     start,
     wait_for_state,
 )
+from tests.support.procedures.replacements import list_phrases
 from tests.support.procedures.unchecked import replace_unchecked
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")

@@ -23,6 +23,7 @@ from tests.support.procedures.bare_metal import (
     plan_replacement,
     start,
 )
+from tests.support.procedures.replacements import list_phrases
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 RESTART_SECONDS = 600  # once the Node is gone, the other members restart, which interrupts the API
@@ -200,7 +201,7 @@ def test_one_plan_retires_the_old_host_and_that_of_its_lost_successor(simulate, 
         cluster.delete_object(MACHINES, "prod-master-7")
     user = make_user(cluster)
     etcdtui.complete(plan_replacement(etcdtui), user)
-    assert f"{NODE_4} is off" in bare_metal.list_phrases(user)
+    assert f"{NODE_4} is off" in list_phrases(user)
     assert_restored(cluster, [OLD_HOST, "new"])
 
 

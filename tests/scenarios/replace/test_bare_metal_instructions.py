@@ -12,12 +12,11 @@ from tests.support.procedures.bare_metal import (
     OLD_HOST,
     assert_restored,
     describe_server,
-    list_phrases,
     make_user,
     plan_replacement,
     start,
 )
-from tests.support.procedures.replacements import list_keys
+from tests.support.procedures.replacements import list_keys, list_phrases
 
 pytestmark = pytest.mark.tier("all")
 

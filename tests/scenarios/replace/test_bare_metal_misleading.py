@@ -24,7 +24,7 @@ from tests.support.procedures.bare_metal import (
     plan_replacement,
     start,
 )
-from tests.support.procedures.replacements import get_refusal, list_keys
+from tests.support.procedures.replacements import get_refusal, list_keys, list_phrases
 
 pytestmark = pytest.mark.tier("ci")
 EXCHANGE = ReplaceRequest(0xA3, exchange=True)
@@ -87,7 +87,7 @@ def test_outdated_power_state_does_not_replace_the_confirmation(simulate):
     cluster.store.patch(BARE_METAL_HOSTS, OLD_HOST, {"status": {"poweredOn": False}})
     plan = plan_replacement(etcdtui, describe_server(cluster.metal.add_server("new", NODE_3)))
     etcdtui.complete(plan, make_user(cluster))
-    assert f"{NODE_3} is off" in bare_metal.list_phrases(etcdtui.user)
+    assert f"{NODE_3} is off" in list_phrases(etcdtui.user)
     assert_restored(cluster, ["new"])
 
 

@@ -276,7 +276,8 @@ def test_failed_backup_is_neither_verified_nor_copied(simulate, then):
     cluster.script_failures[""] = "the script is broken"
     user = make_user().answers("take", UserChoice.PROCEED, *then).leave_at("right one", DONE)
     etcdtui.run(etcdtui.prepared, user)
-    assert [question.step for question in user.questions] == ["take"] * (1 + len(then)) + ["backup"]
+    asked = [question.step for question in user.questions if question.step != "machine old"]
+    assert asked == ["take"] * (1 + len(then)) + ["backup"]
 
 
 # -- Faults
@@ -365,5 +366,8 @@ def test_removal_waits_and_says_why_while_the_host_it_runs_on_is_unreachable(sim
     user.when(lambda event: message in getattr(event, "message", ""), lambda: setattr(host, "ssh_fault", ""))
     if choice is UserChoice.RETRY:
         user.leave_at("remove", DONE)
-    assert etcdtui.run(etcdtui.prepared, user.answers("remove", choice)).ending is Ending.STOPPED
+    assert (
+        etcdtui.run(etcdtui.prepared, user.answers("remove", UserChoice.PROCEED, choice)).ending
+        is Ending.STOPPED
+    )
     assert list_removed_ids(cluster) == (["a3"] if choice is UserChoice.RETRY else [])

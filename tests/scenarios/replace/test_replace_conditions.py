@@ -74,12 +74,10 @@ def test_replacement_that_loses_quorum_says_how_to_start_the_stopped_member(simu
 
 @CI
 @pytest.mark.parametrize(("choice", "removed_ids"), [(UserChoice.STOP, []), (UserChoice.PROCEED, ["a3"])])
-def test_removal_is_confirmed_again_if_the_backup_is_deleted_during_its_question(
-    simulate, choice, removed_ids
-):
+def test_removal_is_confirmed_again_if_the_backup_is_deleted_before_it(simulate, choice, removed_ids):
     cluster, etcdtui = simulate(planned(GONE))
     user = User().answers("remove", UserChoice.PROCEED, choice)
-    user.at("remove", StepState.WAITING, lambda: shutil.rmtree(etcdtui.monitor.backup_locations.directory))
+    user.at("right one", StepState.DONE, lambda: shutil.rmtree(etcdtui.monitor.backup_locations.directory))
     etcdtui.run(etcdtui.prepared, user)
     assert [question.step for question in user.questions if question.gate and question.gate.has_changed] == [
         "remove"
@@ -132,7 +130,7 @@ def test_only_a_lasting_outage_of_the_backup_location_is_asked_about(simulate, s
             ),
         )
 
-    user = User().at("remove", StepState.WAITING, start_outage)
+    user = User().at("right one", StepState.DONE, start_outage)
     etcdtui.complete(etcdtui.prepared, user)
     assert any(question.gate and question.gate.has_changed for question in user.questions) is is_asked
 

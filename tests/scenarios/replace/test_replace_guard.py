@@ -299,7 +299,7 @@ def test_guard_blocks_a_known_node_even_if_it_has_just_become_ready(simulate):
 
 def test_machine_of_a_lost_host_that_answers_again_is_not_deleted(simulate):
     cluster, etcdtui = simulate(planned(OFF))
-    user = make_user().at("machine old", StepState.WAITING, cluster.hosts[NODE_3].power_on)
+    user = make_user().at("secrets", StepState.DONE, cluster.hosts[NODE_3].power_on)
     finished = etcdtui.run(etcdtui.prepared, user)
     assert "answers again" in finished.message and "prod-master-2" not in list_written(cluster, "delete")
 

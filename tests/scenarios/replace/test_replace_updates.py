@@ -51,7 +51,7 @@ def find_finding(assessment, code):
 def test_pool_is_paused_before_the_removal_and_resumed_at_the_end(simulate):
     cluster, etcdtui = simulate(lose_first_node_of_update)
     outage, states = watch_quorum(cluster), []
-    user = make_user().at("remove", StepState.WAITING, lambda: states.append(cluster.is_pool_paused))
+    user = make_user().at("remove", StepState.RUNNING, lambda: states.append(cluster.is_pool_paused))
     finished = etcdtui.complete(etcdtui.prepared, user)
     assert states == [True]
     assert not cluster.is_pool_paused and etcdtui.prepared.outage is None
@@ -72,17 +72,22 @@ def read_pool(etcdtui):
     return pool.paused, bool(pool.pause_mark)
 
 
-def test_declined_removal_resumes_the_pool_and_ends_the_run(simulate):
+def stop_before_removal(etcdtui):
+    user = make_user()
+    return etcdtui.run(etcdtui.prepared, user.at("right one", StepState.DONE, lambda: user.run.cancel()))
+
+
+def test_stop_before_the_removal_resumes_the_pool_and_ends_the_run(simulate):
     cluster, etcdtui = simulate(lose_node_without_update)
-    finished = etcdtui.run(etcdtui.prepared, make_user().answers("remove", UserChoice.STOP))
+    finished = stop_before_removal(etcdtui)
     assert len(list_cluster_changes(cluster)) == 2 and read_pool(etcdtui) == (False, False)
     assert finished.ending is Ending.CANCELLED and not etcdtui.operations.list_interrupted_runs()
 
 
 @CI
-def test_declined_removal_leaves_the_run_open_while_an_update_is_waiting(simulate):
+def test_stop_before_the_removal_leaves_the_run_open_while_an_update_is_waiting(simulate):
     _, etcdtui = simulate(lose_first_node_of_update)
-    finished = etcdtui.run(etcdtui.prepared, make_user().answers("remove", UserChoice.STOP))
+    finished = stop_before_removal(etcdtui)
     assert finished.ending is Ending.STOPPED and read_pool(etcdtui) == (True, True)
 
 

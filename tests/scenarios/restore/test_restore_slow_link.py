@@ -86,8 +86,7 @@ def test_backup_is_checked_and_restored_on_its_host(outage, downloads):
     (new_snapshot,) = etcdtui.directory.glob("backups/**/*.db")
     assert plan.decision.backup.stamp not in new_snapshot.name
     assert_is_not_called_verified(plan, etcdtui.user)
-    offer = next(question.gate for question in etcdtui.user.questions if question.step == "take")
-    assert offer.optional and "Its download takes about" in offer.prompt
+    assert plan.get_step("bring").is_optional  # the new backup's download can be skipped
 
 
 @CI

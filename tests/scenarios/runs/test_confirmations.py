@@ -1,5 +1,6 @@
 """Which questions a replacement and a restore ask. Starting the plan is one more confirmation."""
 
+import shutil
 from dataclasses import replace
 
 import pytest
@@ -165,3 +166,59 @@ def test_resumed_restore_asks_again_before_it_stops_a_working_cluster(simulate, 
     etcdtui.resume(plan, leave_after("restore"))
     assert list_confirmations(etcdtui.user) == [plan.decision.phrase]
     assert cluster.list_changes("cluster-restore.sh")
+
+
+def record_changes_at_questions(cluster, user):
+    """Return a list that gets each question, with the number of changes made before it."""
+    asked = []
+
+    def record(event):
+        if getattr(event, "gate", None):
+            asked.append((event.gate, len(cluster.changes)))
+
+    user.when(record, lambda: None, required=False)
+    return asked
+
+
+@pytest.mark.parametrize(("fault", "phrases"), [(CRASHING, [NODE_3]), (OFF, [NODE_3, "prod-master-2"])])
+def test_replacement_asks_for_its_phrases_before_its_backup_and_nothing_else(simulate, fault, phrases):
+    cluster, etcdtui = simulate()
+    plan, user = planned(fault)(cluster, etcdtui), User()
+    asked = record_changes_at_questions(cluster, user)
+    etcdtui.complete(plan, user)
+    own_questions = [(gate.phrase, count) for gate, count in asked if "Approve" not in gate.action]
+    assert own_questions == [(phrase, 0) for phrase in phrases]
+    assert cluster.list_changes("cluster-backup.sh")
+
+
+def test_restore_asks_nothing_after_its_first_change(simulate):
+    _, etcdtui = simulate(back_up, release="4.19")
+    plan = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.complete(plan, User())
+    assert etcdtui.user.questions[-1].step == "begin" and ("take", StepState.DONE) in etcdtui.user.states
+
+
+def test_early_phrase_is_asked_again_if_a_backup_would_now_be_lost(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    plan = planned(OFF)(cluster, etcdtui)
+
+    def lose_local_backups():
+        shutil.rmtree(etcdtui.directory / "backups")
+        etcdtui.monitor.refresh_backup_listings(10)
+
+    user = User().at("secrets", StepState.DONE, lose_local_backups)
+    etcdtui.run(plan, user.answers("machine old", UserChoice.PROCEED, UserChoice.STOP))
+    first, second = (question.gate for question in user.questions if question.step == "machine old")
+    assert (first.has_changed, second.has_changed) == (False, True) and "Backup" in dict(second.facts)
+    assert "prod-master-2" in cluster.live_machines
+
+
+def test_resumed_replacement_asks_for_its_remaining_phrases_again(simulate):
+    cluster, etcdtui = simulate()
+    plan = planned(OFF)(cluster, etcdtui)
+    etcdtui.run(plan, User().leave_at("remove", StepState.DONE))
+    user, change_count = User(), len(cluster.changes)
+    asked = record_changes_at_questions(cluster, user)
+    etcdtui.resume(plan, user)
+    assert (asked[0][0].phrase, asked[0][1]) == ("prod-master-2", change_count)

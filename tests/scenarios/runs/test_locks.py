@@ -52,7 +52,7 @@ def make_removal(name="first", **changes):
 
 def make_plan(*steps, run=JANE, kind="repair"):
     """By default, two changes with a question between them."""
-    steps = steps or (make_removal(), make_removal("second", gate=CONFIRM_GATE))
+    steps = steps or (make_removal(), make_removal("second", gate=CONFIRM_GATE, may_need_no_input=True))
     return replace(make_procedure(*steps, id_=run), title="Replace masternode3", kind=kind)
 
 

@@ -60,7 +60,9 @@ def leave_replacement_at_its_question(cluster, etcdtui):
     inject(cluster, "wal", NODE_3)
     etcdtui.wait(60)
     plan = etcdtui.plan(ReplaceRequest(0xA3))
-    user = start(etcdtui, plan, User().answers("remove", None))
+    etcdtui.run(plan, User().leave_at("guard off", StepState.DONE))
+    resumed = etcdtui.operations.resume(etcdtui.operations.get_interruption(plan.id))
+    user = start(etcdtui, resumed, User().answers("remove", None))
     cluster.advance_until(lambda: user.has_reacted)
     return plan, user
 

@@ -52,7 +52,7 @@ def test_replacement_plan_takes_a_backup_first_if_the_last_one_is_over_an_hour_o
     etcdtui.kill()
     cluster.advance(59 * 60)
     etcdtui.start()
-    assert dict(etcdtui.plan(ReplaceRequest(0xA3)).summary)["Backup"].endswith("offered first")
+    assert dict(etcdtui.plan(ReplaceRequest(0xA3)).summary)["Backup"].endswith("taken first")
 
 
 def test_already_done_step_is_shown_as_skipped_on_screen_and_in_the_journal(tmp_path):

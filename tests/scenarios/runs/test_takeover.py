@@ -33,7 +33,7 @@ def lose_replacement(cluster, etcdtui):
     inject(cluster, "wal", NODE_3)
     etcdtui.wait(60)
     plan = etcdtui.plan(ReplaceRequest(0xA3))
-    etcdtui.run(plan, User().kill_at("remove", StepState.WAITING))
+    etcdtui.run(plan, User().kill_at("guard off", StepState.DONE))
     return plan
 
 

@@ -55,10 +55,6 @@ def make_user(cluster, new_number=3):
     return user.when(is_asked_to_install, lambda: cluster.build_host(new_number), required=False)
 
 
-def list_phrases(user):
-    return [question.gate.phrase for question in user.questions if question.gate and question.gate.phrase]
-
-
 def list_names(cluster, resource):
     return sorted(document["metadata"]["name"] for document in cluster.store.list(resource))
 

@@ -98,7 +98,9 @@ def watch_quorum(cluster):
 
 
 def list_phrases(user):
-    return [q.gate.phrase for q in user.questions if q.gate and q.gate.phrase]
+    """Leave out a question that the user has only answered by declining its backup."""
+    gates = (question.gate for question in user.questions if question.gate)
+    return [gate.phrase for gate in gates if gate.phrase and not (gate.optional and not user.takes_backup)]
 
 
 def assert_complete(cluster):

@@ -207,12 +207,16 @@ class HostRetirement:
             ),
             action="Confirm",
             accepts={f"delete {old.uid}": True, f"off {old.name}": True},
+            is_task=True,
         )
 
     def _ask_to_delete(self, context: StepContext) -> Gate:
         if not self.old.bmc_address:  # only the object goes
             return self._ask_if_off(context) if self.old.may_run else Gate()
-        if self.is_exchanged or context.get_accepted(f"delete {self.old.uid}"):
+        return Gate() if context.get_accepted(f"delete {self.old.uid}") else self._ask_to_switch_off(context)
+
+    def _ask_to_switch_off(self, context: StepContext) -> Gate:
+        if self.is_exchanged:
             return Gate()
         with suppress(Unreachable):
             host = self._fetch(context.get_api_client())
@@ -281,7 +285,11 @@ class HostRetirement:
         )
         gate = Gate() if self.is_exchanged or not self.old.is_switchable else self._build_delete_gate()
         return replace(
-            step, gate=gate, make_gate=self._ask_to_delete, skip_if=self._check_unswitchable, skippable=True
+            step,
+            gate=gate,
+            make_gate=self._ask_to_switch_off,
+            skip_if=self._check_unswitchable,
+            skippable=True,
         )
 
     def _check_unswitchable(self, context: StepContext) -> CheckResult:

@@ -42,7 +42,6 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration
 
 BACKUP_PHASE = "Take a backup"
-BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
 REMINDER_INTERVAL = 300.0  # seconds between reminders of a step that waits for the user
 _BACKUP_STEP_KEYS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
 _REQUIRED_PROMPT = "Take a backup now? It is required, because the newest may be lost with the host."
@@ -167,6 +166,7 @@ def _make_offer_step(
             optional=is_optional,
             action="Take it",
             accepts={"is_backup_possible": not refusals},
+            as_fact="" if preamble else "a new backup is taken",
         )
 
     gate = Gate(GateKind.CONFIRM, prompt=offer, optional=True, action="Take it")

@@ -15,7 +15,7 @@ from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.host_selection import RESERVE_BYTES
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import Gate, LocalWork, Reporter, Step, StepContext, cover_gate
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace.steps import backup_steps
@@ -32,9 +32,8 @@ from etcdtui.procedures.restore.steps.checks.verify_backup import list_accepted_
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
 from etcdtui.procedures.restore.transfers import estimate_reading_seconds
 from etcdtui.procedures.states import StepState
-from etcdtui.text import format_duration, format_number, join_with_and, sanitize
+from etcdtui.text import format_number, join_with_and, sanitize
 
-MIN_STATED_DOWNLOAD_SECONDS = 2.0
 APPLICATION_OWNER_CHECKLIST = (
     "Databases and queues whose operators keep state in the API: does that state match their volumes?",
     "Volumes and claims created or deleted since the backup: is any storage orphaned or missing?",
@@ -72,8 +71,6 @@ def _make_new_backup_steps(procedure_id: str, decision: RestoreDecision) -> tupl
         stores=decision.stores,
     )
     prompt = "Take a backup now? Older ones are from before the restore."
-    if (seconds := decision.transfers.download_seconds or 0.0) > MIN_STATED_DOWNLOAD_SECONDS:
-        prompt += f" Its download takes about {format_duration(seconds)}."
     steps = backup_steps.make_optional_backup_steps(
         procedure_id, decision.cluster, backup_decision, prompt, has_backup=None
     )
@@ -88,12 +85,23 @@ def _adapt_backup_step(step: Step, decision: RestoreDecision) -> Step:
         case "take":
             directory = recovery.layout.resolve(recovery.layout.backups)
             change = StepChange(f"a new backup is in {directory}", host=recovery.host)
-            return replace(step, estimate=15.0 + reading_seconds, changes=(change,))
+            return replace(_ask_only_if_unusual(step), estimate=15.0 + reading_seconds, changes=(change,))
         case "bring":
-            return replace(step, estimate=5.0 + (decision.transfers.download_seconds or 0.0), changes=())
+            estimate = 5.0 + (decision.transfers.download_seconds or 0.0)
+            return replace(step, estimate=estimate, changes=(), is_optional=True)
         case "prove":  # The step that verifies the restored backup already has this key.
             return replace(step, key="prove anew", estimate=reading_seconds, changes=())
     return replace(step, estimate=5.0, changes=())
+
+
+def _ask_only_if_unusual(step: Step) -> Step:
+    """The user may have left after the restore's confirmation."""
+
+    def make_gate(context: StepContext) -> Gate:
+        gate = step.make_gate(context) if step.make_gate else step.gate
+        return Gate() if gate.as_fact else gate
+
+    return replace(cover_gate(step), make_gate=make_gate)
 
 
 def _make_report_step(decision: RestoreDecision) -> Step:

@@ -185,7 +185,10 @@ class TestGate:
     def test_stopping_at_a_confirmation_after_a_command_has_run_ends_the_run_as_stopped(
         self, journal: Journal
     ) -> None:
-        steps = (make_command_step(), make_command_step(key="second", gate=CONFIRM_GATE))
+        steps = (
+            make_command_step(),
+            make_command_step(key="second", gate=CONFIRM_GATE, may_need_no_input=True),
+        )
         finished, _ = run_procedure(
             make_procedure(*steps), journal, UserAnswer(UserChoice.STOP), context=make_context()
         )
@@ -223,7 +226,10 @@ class TestGate:
                 lambda engine: engine.answer(answer_proceed()),
             )
         )
-        steps = (make_command_step(), make_command_step(key="second", gate=CONFIRM_GATE))
+        steps = (
+            make_command_step(),
+            make_command_step(key="second", gate=CONFIRM_GATE, may_need_no_input=True),
+        )
         finished, _ = run_procedure(make_procedure(*steps), journal, user=user, context=make_context())
         assert finished.ending is Ending.STOPPED
 

@@ -124,7 +124,8 @@ def wait_at_gate(directory: str) -> None:
     """Run a procedure up to its second gate, and wait there. This runs in a child process."""
     cluster = LockableCluster(Path(directory))
     plan = make_locking_procedure(
-        make_logging_step(cluster), make_logging_step(cluster, "second", gate=CONFIRM_GATE)
+        make_logging_step(cluster),
+        make_logging_step(cluster, "second", gate=CONFIRM_GATE, may_need_no_input=True),
     )
     user = FakeUser(lambda: print("at the gate", flush=True))
     run_procedure(
@@ -171,7 +172,7 @@ def test_lock_of_a_killed_process_blocks_other_runs_until_it_is_resumed(
     assert "is running" not in ours.message
     plan = make_locking_procedure(
         make_logging_step(lockable_cluster),
-        make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE, may_need_no_input=True),
     )
     finished, _ = run_procedure(
         plan, journal, answer_proceed(), context=lockable_cluster, intervals=LOCK_INTERVALS
@@ -200,7 +201,7 @@ def test_leftover_lock_is_shown_as_abandoned_when_its_host_is_reachable_again(
 ) -> None:
     plan = make_locking_procedure(
         make_logging_step(lockable_cluster),
-        make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE),
+        make_logging_step(lockable_cluster, "second", gate=CONFIRM_GATE, may_need_no_input=True),
     )
     run_procedure(
         plan, journal, UserAnswer(UserChoice.STOP), context=lockable_cluster, intervals=LOCK_INTERVALS

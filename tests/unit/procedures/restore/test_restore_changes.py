@@ -99,10 +99,7 @@ def test_each_move_is_reported_with_its_host_and_its_undo_command(tmp_path: Path
     assert lines[1] == "  masternode1" and has_changes_to_undo(run)
     assert lines.index(f"      undo: {data.undo}") < lines.index(f"      undo: {manifest.undo}")
     assert ":undo" in lines[-1]
-    assert (
-        summarise_changes(make_plan_for_third_node(), build_history(run.entries))
-        == f"{advise_undoing()} On masternode1: moved to {MOVED_MANIFEST} and {DATA}."
-    )
+    assert summarise_changes(make_plan_for_third_node(), build_history(run.entries)) == advise_undoing()
 
 
 def test_reported_undo_commands_restore_the_files(tmp_path: Path) -> None:
@@ -155,9 +152,6 @@ def test_command_without_a_recorded_end_is_reported_as_uncertain(tmp_path: Path)
     (change,) = list_changes(run)
     assert not change.is_certain and change.undo
     assert change.clause == f"perhaps the manifest of etcd was moved to {MOVED_MANIFEST}"
-    assert f"On masternode1: possibly moved to {MOVED_MANIFEST}." in summarise_changes(
-        make_plan_for_third_node(), build_history(run.entries)
-    )
     assert "does not show whether this happened" in "\n".join(
         format_change_report(make_run(tmp_path / "2", *make_unfinished_command("aside masternode1")))
     )
@@ -283,9 +277,7 @@ def test_copied_backup_files_and_a_fresh_backup_are_reported_without_an_undo_com
     assert brought.clause.startswith(f"the two files of the backup are in {fresh.restore_directory}")
     assert backup.clause == f"a fresh backup is in {fresh.fresh_backup_directory}"
     assert not has_changes_to_undo(run) and not any("undo: " in line for line in format_change_report(run))
-    assert summarise_changes(restore_plan, build_history(run.entries)).startswith(
-        "Nothing needs to be undone. "
-    )
+    assert summarise_changes(restore_plan, build_history(run.entries)) == "Nothing needs to be undone."
     (cut,) = list_changes(
         make_run(tmp_path / "2", *make_command_entries("fresh", "No.", status=1), procedure=restore_plan)
     )
@@ -301,9 +293,6 @@ DECISION_FOR_THIRD_NODE = make_restore_decision(
 def test_changes_through_the_api_are_reported_separately(tmp_path: Path) -> None:
     run = make_run(tmp_path, *make_work_entries("redeploy etcd", "So."))
     assert "  through the API" in format_change_report(run) and not has_changes_to_undo(run)
-    assert summarise_changes(make_plan_for_third_node(), build_history(run.entries)) == (
-        "Nothing needs to be undone. Through the API: etcd was told to redeploy, and continues on its own."
-    )
 
 
 def test_quorum_guard_is_reported_as_off_until_it_is_turned_on_again(tmp_path: Path) -> None:
@@ -405,7 +394,7 @@ def test_quorum_restore_reports_the_safety_copy_as_the_source_for_undo(tmp_path:
     assert has_changes_to_undo(run)
     assert restore_plan.describe_changes is not None
     short = restore_plan.describe_changes(restore_plan, build_history(run.entries))
-    assert short.startswith(f"{advise_undoing()} On {changes[0].host}: a copy of its data is in ")
+    assert short == advise_undoing()
     (running,) = list_changes(
         make_run(tmp_path / "2", *make_unfinished_command("restore"), procedure=restore_plan)
     )
@@ -429,9 +418,9 @@ def test_interrupted_undo_reports_its_changes_and_advises_resuming(tmp_path: Pat
     lines = format_change_report(run)
     assert "  Resume it to finish the undo (:resume). To revert these changes by hand, " in lines[-1]
     assert undo_procedure.describe_changes is not None
-    assert undo_procedure.describe_changes(undo_procedure, build_history(run.entries)) == (
-        f"The undo is not finished. On masternode3: moved to {new}. "
-        f"On masternode1: {data.clause}; {manifest.clause}."
+    assert (
+        undo_procedure.describe_changes(undo_procedure, build_history(run.entries))
+        == "The undo is not finished."
     )
     refused = make_command_entries("data masternode1", "nothing to move back", status=1)
     assert list_changes(make_run(tmp_path / "2", *refused, procedure=undo_procedure)) == ()
@@ -444,7 +433,7 @@ def make_abandoned_entries() -> list[JournalEntry]:
     ]
 
 
-def test_failed_restore_lists_its_changes_in_the_final_message(tmp_path: Path) -> None:
+def test_failed_restore_offers_its_undo_in_the_final_message(tmp_path: Path) -> None:
     steps = (
         make_command_step(
             key="stop etcd masternode1",
@@ -466,7 +455,7 @@ def test_failed_restore_lists_its_changes_in_the_final_message(tmp_path: Path) -
     context = FakeContext(None, runner)
     finished, _ = fakes.run_procedure(short, Journal(tmp_path), UserAnswer(UserChoice.STOP), context=context)
     assert finished.ending is Ending.FAILED
-    assert f"{advise_undoing()} On masternode1: moved to {MOVED_MANIFEST}." in finished.message
+    assert advise_undoing() in finished.message
 
 
 # -- planning the undo

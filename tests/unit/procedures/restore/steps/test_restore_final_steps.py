@@ -347,12 +347,12 @@ def test_report_lists_the_old_data_and_is_readable_only_by_its_owner(
     assert text.count("- [ ] ") == len(report.APPLICATION_OWNER_CHECKLIST)
 
 
-def test_a_new_backup_is_offered_on_the_recovery_host_and_goes_into_every_store() -> None:
+def test_a_new_backup_is_taken_on_the_recovery_host_and_goes_into_every_store() -> None:
     decision = replace(make_decision_for_first_node(), stores=("nexus",), newest="2026-09-21_020000")
     steps = report.make_backup_and_report_steps("restore-1", decision)
     assert "store nexus" in {step.key for step in steps}
     take = next(step for step in steps if step.key == "take")
-    assert take.host == decision.recovery.host and take.already_done is None and take.gate.optional
+    assert take.host == decision.recovery.host and take.already_done is None and not take.gate.prompt
 
 
 def test_no_backup_is_offered_while_a_host_is_off() -> None:
