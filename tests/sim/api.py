@@ -28,6 +28,7 @@ from etcdtui.model.cluster.invariants.api_caches import (
 from etcdtui.openshift import api_cache
 from etcdtui.openshift.watches import TEST_WATCH_PATH
 from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_status_error
+from etcdtui.remote.kubernetes.base_client import is_etcd_secret
 from tests.sim.api_cache import WatchCache
 from tests.sim.etcd import EtcdError
 from tests.sim.log_scripts import list_operator_pods, serve_log
@@ -411,7 +412,8 @@ class ApiClient(ApiReader):
         if path in _CACHED_LIST_PATHS:
             self._resolve("list", TEST_WATCH_PATH)
             return list_from_cache(self._cluster.api.find_balanced_cache(), path)
-        return _copy(super().get(path))
+        document = super().get(path)
+        return _copy({"metadata": document["metadata"]} if is_etcd_secret(path) else document)
 
     def get_list(self, path, query=(), timeout=None):
         self._send()

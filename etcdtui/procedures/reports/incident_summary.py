@@ -160,7 +160,7 @@ def _describe_loss(facts: IncidentFacts) -> str:
     period = f"while etcdtui was watching (since {facts.format_time(facts.watch_start)})"
     if _list_faults(facts, FindingCode.QUORUM_LOST, FindingCode.STATE_UNKNOWN):
         return f"None {period}, unless etcd was restored by hand. It has quorum, and no restore is recorded."
-    return f"None {period}. etcd kept its quorum, and was not restored."
+    return f"None {period}. etcd kept its quorum, and no restore was run."
 
 
 def _list_remains(facts: IncidentFacts) -> list[str]:

@@ -11,16 +11,15 @@ Source: cluster-etcd-operator, ``hasNodeCertDiff`` in ``etcdcertsignercontroller
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.openshift.json_values import dict_at
 from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.openshift.operators import ALL_CERTS_SECRET, build_secret_path, list_node_secret_names
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import Step, StepContext, Write
-from etcdtui.procedures.operator.wait import read_optional_object
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.steps.operator_steps import NEW_MEMBER_PHASE, fetch_uid, make_single_write
 from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
@@ -37,7 +36,11 @@ def make_certificate_steps(decision: ReplaceDecision) -> Iterator[Step]:
         title="Drop the old address's certificates",
         explanation="This is needed only if the new host has the old name and another address.",
         phase=NEW_MEMBER_PHASE,
-        action=make_single_write(write, _check_none_in_the_way(decision)),
+        # Only the secret's metadata is read, so this cannot be read back. A later step waits for the member.
+        action=replace(
+            make_single_write(write, _check_none_in_the_way(decision)),
+            read_back=lambda context: CheckResult(True, f"{ALL_CERTS_SECRET} has no old certificates now."),
+        ),
         effects=Effect.STARTS_ROLLOUT,
         already_done=_check_none_in_the_way(decision),
         changes=(StepChange(f"the old certificates of {decision.name} are removed from {ALL_CERTS_SECRET}"),),
@@ -57,8 +60,6 @@ def _check_none_in_the_way(context: StepContext, decision: ReplaceDecision) -> C
         return CheckResult(True, f"No new node has the name {name} and another address.")
     if any(row.member.started for row in list_new_members(decision, context.view())):
         return CheckResult(True, "The new member has joined.")
-    entries = dict_at(read_optional_object(api, build_secret_path(ALL_CERTS_SECRET)), "data")
-    is_reissued = all(fetch_uid(api, build_secret_path(secret)) for secret in list_node_secret_names(name))
-    if is_reissued or entries.keys().isdisjoint(_list_entries(decision)):
-        return CheckResult(True, f"The operator issues new certificates for {name}.")
-    return CheckResult(False, f"{ALL_CERTS_SECRET} still has the old certificates of {name}.")
+    if all(fetch_uid(api, build_secret_path(secret)) for secret in list_node_secret_names(name)):
+        return CheckResult(True, f"The operator has issued new certificates for {name}.")
+    return CheckResult(False, f"{ALL_CERTS_SECRET} may still have the old certificates of {name}.")

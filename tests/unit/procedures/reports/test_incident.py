@@ -137,7 +137,7 @@ def test_cured_cause_is_still_the_cause_and_the_cure_has_its_owner():
         "- **Cause:** masternode3 is down (seen at 14:12:50).",
         "- **What was done:** m3 replaced, by ann@desk at 14:13:10.",
         "- **Data lost:** None while etcdtui was watching (since 14:12:20). "
-        "etcd kept its quorum, and was not restored.",
+        "etcd kept its quorum, and no restore was run.",
         "- **What remains:** Nothing that etcdtui can see. 3/3 members healthy.",
     ]
 
