@@ -233,11 +233,13 @@ async def test_held_enter_confirms_nothing_until_it_is_released(phrase: str) -> 
         assert driver.answers == [UserAnswer(UserChoice.PROCEED, phrase, "take")]
 
 
-async def test_crowded_plan_confirms_its_step_only_with_its_command_on_screen() -> None:
+async def test_plan_confirms_its_only_step_only_if_all_its_facts_are_on_screen() -> None:
     plan = replace(make_repair_plan(), summary=tuple((f"Fact {n}", "text") for n in range(30)))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
         await driver.open_plan()
-        assert ("⏎ Start the kubelet" in driver.text) == ("$ systemctl start kubelet" in driver.text)
+        assert "⏎ Start the kubelet" not in driver.text
+        await driver.resize(200, 55)
+        await driver.wait_for_text("⏎ Start the kubelet")
 
 
 async def test_short_plan_on_a_large_screen_shows_the_reason_of_every_step() -> None:

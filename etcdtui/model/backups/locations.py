@@ -320,6 +320,11 @@ class Backup:
         """When a restore or an undo last prepared to restore it, in epoch seconds."""
         return max(filter(None, (copy.file_set.prepared_at for copy in self.copies)), default=None)
 
+    @property
+    def is_made_by_restore(self) -> bool:
+        """Whether a restore or an undo has made it from a database, so that only such runs have copies."""
+        return all(copy.file_set.prepared_at for copy in self.copies)
+
     @cached_property
     def is_pre_restore(self) -> bool:
         """Whether a restore took it to save the previous state. Such a backup is forced, so it is always

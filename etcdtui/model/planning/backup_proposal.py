@@ -138,6 +138,8 @@ def _was_restored_over(view: ClusterView, backup: Backup, other: Backup) -> bool
 
     A run may have ended before it used the files, so the members must show that the other cluster is gone.
     """
+    if not backup.is_made_by_restore:  # choosing an older backup makes it no better than a newer one
+        return False
     listed_ids = [member.id for member in get_cluster_identity(view).members]
     is_gone = is_same_cluster(other.member_ids, view.stored_member_ids or listed_ids) is False
     is_prepared_later = (backup.prepared_at or 0.0) > max(other.taken_at or 0.0, other.prepared_at or 0.0)

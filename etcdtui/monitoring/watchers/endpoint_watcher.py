@@ -470,7 +470,8 @@ class EndpointWatcher(Watcher):
             serializable, is_measured = None, False
         now = self.state.clock()
         self._metrics.record_read_latency(serializable)
-        may_be_link_delay = self._may_be_link_delay(host, self._timeout)
+        late_seconds = time.monotonic() - self._late_read.started_at if self._late_read else 0.0
+        may_be_link_delay = self._may_be_link_delay(host, self._timeout + late_seconds)
 
         def update(endpoint: EndpointView) -> EndpointView:
             if endpoint.is_latency_paused != is_paused:

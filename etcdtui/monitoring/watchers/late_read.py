@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import threading
+import time
 from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError
@@ -26,6 +27,7 @@ class LateRead:
     def __init__(self, pipe: GatewayPipe, on_response: Callable[[LateRead, float], None]) -> None:
         self._pipe, self._on_response = pipe, on_response
         self._finished = threading.Event()
+        self.started_at = time.monotonic()
         threading.Thread(
             target=self._wait_for_response, name=f"late read {pipe.endpoint}", daemon=True
         ).start()

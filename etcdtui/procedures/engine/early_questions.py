@@ -19,7 +19,7 @@ def list_steps_to_confirm_early(procedure: Procedure, step: Step, history: RunHi
 
     The list ends at work by hand: the user must return for it, and what follows may depend on it.
     """
-    if not step.needs_condition or step.key in procedure.preparation:
+    if not step.needs_condition or step.key in procedure.preparation or isinstance(step.action, ManualTask):
         return
     keys = [planned.key for planned in procedure.steps]
     for later in procedure.steps[keys.index(step.key) + 1 :]:

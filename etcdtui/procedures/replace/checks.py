@@ -448,7 +448,7 @@ def _build_removal_gate(
         f"Remove {decision.name} from the cluster? This cannot be undone.",
         facts=(
             ("Member", f"{decision.name} · ID {target.hex_id} · {join_with_and(target.peer_urls)}"),
-            ("Down", summarize_evidence(collect_view_evidence(view, target)) or "checked"),
+            ("Down", summarize_evidence(collect_view_evidence(view, target)) or "checked before the removal"),
             ("Quorum", describe_quorum_after_removal(view, target.id)),
             ("Backup", " · ".join(backup_notes)),
         ),

@@ -55,4 +55,4 @@ def name_unchecked_host(gate: Gate, decision: ReplaceDecision, context: StepCont
     if not isinstance(answers, Unknown):
         return gate
     fact = f"whether {decision.name} is still off ({answers.explanation}); make sure that it is"
-    return replace(gate, facts=(*gate.facts, ("Not checked", fact)))
+    return replace(gate, facts=(*gate.facts, ("Not checked", fact)), is_task=True)

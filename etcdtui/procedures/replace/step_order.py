@@ -86,7 +86,11 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
             (step,) = _label_steps_for_member(decision, [machine_steps.make_machine_gone_step(decision)], "")
             if all(other.key != step.key for other in steps):
                 steps.append(replace(step, phase=FINAL_PHASE))
-    steps += rejoin_steps.make_health_steps(last)
+    node_leaves_last = any(
+        decision.is_exchange or decision.keeps_node_for_successor or not decision.needs_successor
+        for decision in decisions
+    )
+    steps += rejoin_steps.make_health_steps(last, node_leaves_last=node_leaves_last)
     steps += node_steps.make_static_pods_steps(decisions)
     steps += (pool_steps.make_resume_step(pool, replacement) for pool in replacement.paused_pools)
     steps.append(make_report_step(decisions))

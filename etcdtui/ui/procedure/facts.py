@@ -241,7 +241,7 @@ def _render_confirmation(run: DisplayedRun, width: int) -> list[Line]:
             ("Type ", Role.PLAIN),
             *_render_phrase(gate.phrase),
             (" and press Enter:", Role.PLAIN),
-            *((("  (tab, x: go without the backup)", Role.MUTED),) if gate.optional else ()),
+            *((("  (tab, x: take no backup now)", Role.MUTED),) if gate.optional else ()),
         )
         if lines:
             lines.append(())

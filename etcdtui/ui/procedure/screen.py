@@ -33,7 +33,6 @@ from etcdtui.ui.procedure.facts import (
     CHECKS_RUNNING_MESSAGE,
     get_commands_to_copy,
     render_facts,
-    render_plan_command,
     shorten_to_height,
 )
 from etcdtui.ui.procedure.key_labels import make_key_labels
@@ -329,11 +328,12 @@ class ProcedureScreen(BasePage):
         return bindings
 
     def _find_fully_shown_step(self) -> Step | None:
-        """Return the step that starting the plan confirms, provided that its whole command is on screen."""
-        width = self.app.size.width - self.facts.gutter.width
-        command_lines = render_plan_command(self.run, width)
-        is_shown = bool(command_lines) and all(line in self.facts.lines for line in command_lines)
-        return self.run.step_to_confirm_with_plan if is_shown else None
+        """Return the step that starting the plan confirms, if all its facts and its command are shown."""
+        step = self.run.step_to_confirm_with_plan
+        if step is None:
+            return None
+        lines = self._fit_facts(self.app.size.width - self.facts.gutter.width, MAX_BAR_ROWS)
+        return step if all(line in self.facts.lines for line in lines if line) else None
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         run = self.run

@@ -213,7 +213,11 @@ class HostRetirement:
     def _ask_to_delete(self, context: StepContext) -> Gate:
         if not self.old.bmc_address:  # only the object goes
             return self._ask_if_off(context) if self.old.may_run else Gate()
-        return Gate() if context.get_accepted(f"delete {self.old.uid}") else self._ask_to_switch_off(context)
+        # An early answer to the question of "switch off" counts only if that step has used it.
+        switch_off = context.get_step_history(self.decision.format_step_key(self._key("switch off")))
+        if switch_off.has_started or context.get_accepted(f"off {self.old.name}"):
+            return Gate()
+        return self._ask_to_switch_off(context)
 
     def _ask_to_switch_off(self, context: StepContext) -> Gate:
         if self.is_exchanged:

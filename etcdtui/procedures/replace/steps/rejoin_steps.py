@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError
@@ -33,7 +35,7 @@ from etcdtui.procedures.obstacle_checks import (
     Intent,
 )
 from etcdtui.procedures.operator.goals import check_control_plane_settled
-from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.operator.wait import PROVEN_FACT, OperatorWait
 from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision
@@ -103,11 +105,17 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
     )
 
 
-def make_health_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
+def _check_settled_after_node_left(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+    """The operator drops its certificates only after the running rollout, and nothing shows that earlier."""
+    return replace(check_control_plane_settled(context, resource), facts={PROVEN_FACT: False})
+
+
+def make_health_steps(decision: ReplaceDecision, *, node_leaves_last: bool) -> tuple[Step, ...]:
     """Build the final health checks. The operator cannot finish a rollout while another member is down."""
     health_goal = Goal(_check_cluster_healthy(decision), CLUSTER_HEALTH_TIMEOUT)
     if decision.platform.operator and not decision.ailing:
-        health_goal = OperatorWait(check_control_plane_settled, members=health_goal.check).as_goal()
+        settled = _check_settled_after_node_left if node_leaves_last else check_control_plane_settled
+        health_goal = OperatorWait(settled, members=health_goal.check).as_goal()
     return (
         Step(
             key="whole",

@@ -173,4 +173,4 @@ def _list_backups(view: ClusterView) -> Iterator[HistoryEntry]:
 
 def _is_copy_of_restore(backup: Backup) -> bool:
     """A restore or an undo packs a database like a backup, which is then dated by its last write."""
-    return backup.is_database_copy or all(copy.file_set.prepared_at for copy in backup.copies)
+    return backup.is_database_copy or backup.is_made_by_restore
