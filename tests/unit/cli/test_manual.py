@@ -23,7 +23,7 @@ from etcdtui.drill.catalogue import DRILLS
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.lab.__main__ import build_lab_parser
-from etcdtui.manual.pages import PAGES_DIRECTORY, TOPIC_GROUPS, find_page, list_pages
+from etcdtui.manual.pages import JOB_TOPICS, PAGES_DIRECTORY, TOPIC_GROUPS, find_page, list_pages
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.manifest import manifest_to_json
 from etcdtui.model.cluster.alerts import Alert
@@ -59,6 +59,10 @@ DOCUMENT_FILES = [
 ]
 LINK_PATTERN = re.compile(r"\[[^\]]+\]\(([^)\s]+)\)")
 MAX_PAGE_COLUMNS = 80  # pages are printed to a pipe without wrapping
+MAX_OPENING_LINES = 10
+MAX_MANUAL_WORDS = 44_500
+# The index lists these under "Reference", but each also describes a job.
+OTHER_JOB_TOPICS = ("alerts", "slowness", "api-down", "certificates", "bare-metal", "stores", "schedule")
 
 
 def name_document(file: Path) -> str:
@@ -110,6 +114,18 @@ def test_page_has_a_title_and_fits_in_80_columns(page):
     text = page.text
     assert text.startswith("# ") and text.endswith("\n")
     assert [line for line in text.splitlines() if len(line) > MAX_PAGE_COLUMNS] == []
+
+
+@pytest.mark.parametrize("topic", [*JOB_TOPICS, *OTHER_JOB_TOPICS])
+def test_page_of_a_job_has_only_a_few_lines_of_steps_before_its_first_section(topic):
+    _title, *lines = filter(None, find_page(topic).opening_text.splitlines())
+    assert lines[0].startswith("1. ")
+    assert len(lines) <= MAX_OPENING_LINES
+
+
+def test_manual_is_below_its_word_limit():
+    word_count = sum(len(path.read_text(encoding="utf-8").split()) for path in PAGES_DIRECTORY.glob("*.md"))
+    assert word_count < MAX_MANUAL_WORDS
 
 
 @for_every_file
