@@ -50,7 +50,7 @@ def check_control_plane_settled(context: StepContext, resource: Mapping[str, Any
         return result
     progressing = context.view().platform.progressing_operators
     if isinstance(progressing, Unknown):
-        return replace(check_without(progressing, result.reason), facts={PROVEN_FACT: False})
+        return mark_unproven(check_without(progressing, result.reason))
     if progressing:
         return CheckResult(False, f"Still rolling out: {join_with_and(progressing)}.")
     return result
@@ -64,6 +64,11 @@ def check_without(unread: Unknown, message: str) -> CheckResult:
     if unread.problem is not None and unread.problem.fault is Fault.PERMISSION:
         return pass_with_warnings(message, f"Could not check {describe_unknown([unread])}.")
     return CheckResult(False, f"Waiting for {describe_unknown([unread])}.")
+
+
+def mark_unproven(result: CheckResult) -> CheckResult:
+    """Make a wait hold for a while, because another rollout may follow."""
+    return replace(result, facts={**result.facts, PROVEN_FACT: False})
 
 
 def check_etcd_settled(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:

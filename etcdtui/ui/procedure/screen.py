@@ -162,7 +162,7 @@ class ProcedureScreen(BasePage):
             self._followed_step_key = None
             self._reason_for = None
             self._error_message = ""
-            self._input_target = ("", None)  # discards text typed for the previous run
+            self._input_target = ("", "", None)  # discards text typed for the previous run
             self._show_panes()
             self.steps.move_cursor_to(run.phases[0].key)
             self._read_earlier_durations()
@@ -476,7 +476,7 @@ class ProcedureScreen(BasePage):
             self.app.controller.abandon(self.run.interruption)
 
     def action_undo(self) -> None:
-        self.app.controller.undo(self.run.procedure.id)
+        self.app.controller.undo((self.run.interruption or self.run.procedure).id)
 
     def action_verify_fully(self) -> None:
         if self.run.plan_full_verification is not None:

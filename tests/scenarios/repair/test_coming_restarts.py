@@ -122,7 +122,9 @@ def test_exchange_asks_about_a_new_state_before_its_next_change(
     user = make_user().at(after, StepState.DONE, lambda: start(cluster, etcdtui))
     if machines == "none":
         user.at("host", StepState.WAITING, lambda: cluster.build_host(4))
-    assert etcdtui.run(plan, user.answers(change.key, UserChoice.STOP)).ending is not Ending.DONE
+    early_answer = [UserChoice.PROCEED] if (machines, after) == ("api", "settle") else []
+    user.answers(change.key, *early_answer, UserChoice.STOP)
+    assert etcdtui.run(plan, user).ending is not Ending.DONE
     assert list_accepting_phrases(user.questions) == [phrase] and words in user.questions[-1].gate.prompt
     assert NODE_3 in cluster.voting_hosts and not list_written(cluster, "delete")
 
