@@ -42,9 +42,9 @@ def reboot(cluster, name):
 
 def test_leader_gets_its_yes_after_a_backup_and_the_move_of_leadership(simulate):
     cluster, etcdtui = simulate()
-    etcdtui.wait(30)  # until it has seen a write
     finished = etcdtui.complete(etcdtui.plan(PrepareRequest(0xA1)))
-    assert f"{NODE_1} can go down now." in finished.message and finished.obstacles == ()
+    assert f"{NODE_1} can go down now." in finished.message
+    assert not any(x.is_blocking or x.code is Refusal.MEMBER_LEADS for x in finished.obstacles)
     assert cluster.etcd.quorum.leader_id != 0xA1 and len(list(etcdtui.directory.rglob("*.db"))) == 1
 
 

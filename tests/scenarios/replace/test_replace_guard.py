@@ -208,7 +208,7 @@ def test_rollout_that_opens_after_the_plan_is_asked_about_before_the_removal(sim
     cluster.advance_until(lambda: not cluster.operators.rollout.is_done)
     cluster.set_quorum_guard(off=False)
     etcdtui.run(etcdtui.prepared, make_user().leave_at("secrets", StepState.DONE))
-    assert list_phrases(etcdtui.user) == [OUTAGE_PHRASE, NODE_3]
+    assert list_phrases(etcdtui.user) == [OUTAGE_PHRASE, NODE_3, "prod-master-2"]
 
 
 @CI
@@ -299,7 +299,12 @@ def test_guard_blocks_a_known_node_even_if_it_has_just_become_ready(simulate):
 
 def test_machine_of_a_lost_host_that_answers_again_is_not_deleted(simulate):
     cluster, etcdtui = simulate(planned(OFF))
-    user = make_user().at("secrets", StepState.DONE, cluster.hosts[NODE_3].power_on)
+
+    def boot():
+        cluster.hosts[NODE_3].power_on()
+        etcdtui.runtime.sleep(5)
+
+    user = make_user().at("secrets", StepState.DONE, boot)
     finished = etcdtui.run(etcdtui.prepared, user)
     assert "answers again" in finished.message and "prod-master-2" not in list_written(cluster, "delete")
 

@@ -251,6 +251,7 @@ def test_run_displaced_at_a_gate_stops_refreshing_its_other_locks_and_changes_no
             locks.append(replace(cluster.hosts[NODE_1].lock))
 
     user = User().at("second", StepState.WAITING, displace_and_wait)
-    finished = subject.run(subject.plan(locks=True, second={"gate": CONFIRM_GATE}), user)
+    late_question = {"gate": CONFIRM_GATE, "may_need_no_input": True}
+    finished = subject.run(subject.plan(locks=True, second=late_question), user)
     assert (finished.code, subject.changes) == (Refusal.LOCKED, ["first"])
     assert locks[0] == locks[1] and cluster.lock_holders[NODE_2] == "restore-of-ann"
