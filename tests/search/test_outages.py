@@ -195,7 +195,7 @@ def test_replacement_that_does_not_resume_the_pool_is_a_violation(trials, monkey
 
 
 def test_repair_that_releases_a_rollout_and_an_update_without_a_phrase_is_a_violation(trials, monkeypatch):
-    case = parse_case("repair-process,4.19,3,ssh,resume,8,open-rollout,pool-updates:0:0:planning:running:0")
+    case = parse_case("repair-process,4.19,3,ssh,resume,2,open-rollout,pool-updates:0:0:planning:running:0")
     result = trials.run(case)
     assert not result.signature, format_failure(result)
     monkeypatch.setattr(update_race, "can_update_meet_rollout", lambda view, opens_rollout: False)

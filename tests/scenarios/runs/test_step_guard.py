@@ -106,7 +106,7 @@ def test_step_range_includes_first_and_last_and_rejects_an_unknown_key():
 
 
 def test_condition_that_breaks_at_a_gate_blocks_the_step_however_quick_the_answer(subject):
-    plan = subject.plan(second={"gate": CONFIRM_GATE})
+    plan = subject.plan(second={"gate": CONFIRM_GATE, "may_need_no_input": True})
     finished = subject.run(plan, YesFlag(plan).at("second", StepState.WAITING, subject.break_condition))
     assert (finished.code, subject.changes) == (BROKEN.code, ["first"])
 
