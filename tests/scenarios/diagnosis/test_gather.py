@@ -97,10 +97,12 @@ def test_archive_has_the_layout_of_a_must_gather(simulate, tmp_path, ssh):
     assert all(f" {node} kubelet" in files[JOURNAL] for node in (NODE_1, NODE_2, NODE_3))
     assert etcdctl_output.parse_member_list(files["etcd_info/member_list.json"]) == view.members.value
     statuses = etcdctl_output.parse_endpoint_statuses(files["etcd_info/endpoint_status.json"])
-    # They are read after the view, so a write may lie between the two.
-    assert {url: status.member_id for url, status in statuses.items()} == {
-        endpoint.url: endpoint.status.value.member_id for endpoint in view.endpoints[:2]
-    }
+    assert statuses.keys() == {endpoint.url for endpoint in view.endpoints[:2]}
+    for endpoint in view.endpoints[:2]:  # the archive's are read after the view, so writes may lie between
+        saved, seen = statuses[endpoint.url], endpoint.status.value
+        assert saved.revision >= seen.revision and saved.raft_applied == saved.raft_index >= seen.raft_index
+        counters = {name: getattr(seen, name) for name in ("revision", "raft_index", "raft_applied")}
+        assert replace(saved, **counters) == seen
     health = etcdctl_output.parse_endpoint_health(files["etcd_info/endpoint_health.json"])
     assert [entry.healthy for entry in health] == [True, True, False]
     assert yaml.safe_load(files[f"cluster-scoped-resources/core/nodes/{NODE_1}.yaml"])["kind"] == "Node"

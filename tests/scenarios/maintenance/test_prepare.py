@@ -44,7 +44,8 @@ def test_leader_gets_its_yes_after_a_backup_and_the_move_of_leadership(simulate)
     cluster, etcdtui = simulate()
     finished = etcdtui.complete(etcdtui.plan(PrepareRequest(0xA1)))
     assert f"{NODE_1} can go down now." in finished.message
-    assert not any(x.is_blocking or x.code is Refusal.MEMBER_LEADS for x in finished.obstacles)
+    # The simulated members have no counters, so a write is seen only if it falls between the last two polls.
+    assert [x.reason for x in finished.obstacles if not x.reason.startswith("no write was seen")] == []
     assert cluster.etcd.quorum.leader_id != 0xA1 and len(list(etcdtui.directory.rglob("*.db"))) == 1
 
 

@@ -55,7 +55,7 @@ def test_machine_set_replaces_two_lost_nodes_in_one_run(simulate, is_node_gone):
     etcdtui.run(plan, user.kill_at("machine old", StepState.DONE))
     resuming_user = make_user()
     assert etcdtui.resume(plan, resuming_user).ending is Ending.DONE
-    assert list_phrases(user)[:2] == [OUTAGE_PHRASE, "prod-master-2"]
+    assert list_phrases(user) == [OUTAGE_PHRASE, "prod-master-2", "prod-master-1"]
     assert list_phrases(resuming_user) == ["prod-master-1"]
     assert len({step.title for step in plan.steps}) == len(plan.steps)
     assert any("prod-master-1 is being deleted" in text for text in resuming_user.awaited)
