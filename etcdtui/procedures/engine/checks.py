@@ -29,7 +29,7 @@ from etcdtui.procedures.engine.procedure import (
     ManualTask,
     Step,
 )
-from etcdtui.procedures.engine.session import CancelRequested, Intervals, RunSession, Stopwatch
+from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_outcome import (
     AlreadyDone,
     NotNeeded,
@@ -244,6 +244,8 @@ class Checker:
         self, step: Step, check: Check, awaiting: str, *, interruptible: bool = True
     ) -> CheckResult:
         """Run a check and return its result. An error counts as a refusal, with the error's message."""
+        if self._session.mailbox.is_leave_requested:
+            raise LeftRunning
         return self._session.run_with_progress(
             step, lambda: evaluate_check(check, self.context), awaiting, interruptible=interruptible
         )

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -20,40 +20,32 @@ from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.api_writes import run_api_writes
 from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, has_only_paused
-from etcdtui.procedures.engine.early_questions import (
-    is_still_answered,
-    list_steps_to_confirm_early,
-    merge_offer,
-)
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Event, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
 from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.finished_runs import keep_finished_run
-from etcdtui.procedures.engine.gates import confirm_gate
 from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.item_groups import read_item_groups
 from etcdtui.procedures.engine.jobs.job_cleanup import clean_up_job_records
 from etcdtui.procedures.engine.jobs.job_follower import CommandOutcome, JobBackend, describe_command_failure
-from etcdtui.procedures.engine.late_gate import find_pause_to_confirm, make_late_gate
 from etcdtui.procedures.engine.locking.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
     BACKUP_IS_NEXT_FACT,
     ApiWrites,
     ClusterAccess,
-    Gate,
     HostCommand,
     HostJob,
     LocalWork,
     Procedure,
     Step,
-    cover_gate,
     describe_remaining_work,
 )
+from etcdtui.procedures.engine.questions import Questions
 from etcdtui.procedures.engine.remaining_tasks import read_tasks
 from etcdtui.procedures.engine.run_watch import RunWatch
-from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession, Stopwatch
+from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession
 from etcdtui.procedures.engine.step_guard import StepGuard
 from etcdtui.procedures.engine.step_outcome import (
     AlreadyDone,
@@ -68,7 +60,7 @@ from etcdtui.procedures.engine.step_outcome import (
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import make_read_only_error
-from etcdtui.procedures.states import FINAL_REFUSALS, Ending, GateKind, StepState, UserChoice
+from etcdtui.procedures.states import FINAL_REFUSALS, Ending, StepState, UserChoice
 from etcdtui.remote.background_jobs import Job
 from etcdtui.text import join_with_and, sanitize
 
@@ -174,12 +166,12 @@ class _StepSequence:
         self._checker = Checker(session, RunContext(cluster, session.history, journal))
         self._locks = RunLocks(procedure, cluster, session, journal)
         self._guard = StepGuard(procedure, session, self._checker, self._locks)
+        self._questions = Questions(procedure, session, self._checker)
         self._executor = Executor(
             procedure.id, session, jobs, self._checker.context, self._locks.guard_runner
         )
         self._watch = RunWatch(procedure, session, self._checker.context, self._locks)
         self._current_step: Step | None = None
-        self._early_answers: dict[str, Gate] = {}  # by the key of their step
         self._work_result = CheckResult(True, "")  # result of the last LocalWork or ApiWrites
 
     def run(self) -> Finished:
@@ -311,7 +303,7 @@ class _StepSequence:
                 return
             except Skipped as skipped:
                 if not skipped.facts.get("not_needed"):  # the user may have counted on this step
-                    self._early_answers.clear()
+                    self._questions.forget_early_answers()
                 self._session.set_step_state(step, StepState.SKIPPED, skipped.message, facts=skipped.facts)
                 return
             else:
@@ -399,9 +391,9 @@ class _StepSequence:
             if job_result is not None:
                 return job_result
             self._checker.skip_if_unneeded(step)
-        self._check_and_confirm(step, step_history)
-        self._session.raise_if_interrupted()
         repeat_checks = partial(self._enforce_checks, step, step_history)
+        self._questions.check_and_confirm(step, repeat_checks)
+        self._session.raise_if_interrupted()
         match step.action:
             case HostCommand(timeout=timeout):
                 return self._executor.run_command(step, timeout)
@@ -412,8 +404,6 @@ class _StepSequence:
                 may_continue = partial(self._guard.do_conditions_still_hold, step)
                 self._work_result = self._executor.run_local_work(step, work, repeat_checks, may_continue)
         return None
-
-    # -- Before a step
 
     def _enforce_checks(self, step: Step, step_history: StepHistory) -> None:
         """Check the locks, the conditions and the prechecks. On a refusal, raise Retry or EndRun."""
@@ -438,82 +428,6 @@ class _StepSequence:
         if answer.choice is UserChoice.RETRY:
             raise Retry
         raise EndRun(Ending.STOPPED, Advice(f"Stopped before “{step.title}”:", reason), code)
-
-    def _check_and_confirm(self, step: Step, step_history: StepHistory) -> None:
-        """Check the step, and get its confirmation and those that can be given early. Then check again."""
-
-        def check_again() -> None:
-            self._checker.invalidate_refresh()
-            self._enforce_checks(step, step_history)
-
-        self._enforce_checks(step, step_history)
-        if late_gate := self._resolve_late_gate(step):
-            confirm_gate(self._session, step, late_gate)
-            check_again()
-        since_checks, answer_count = Stopwatch(self._session.runtime), self._session.answer_count
-        gate = self._resolve_open_gate(step)
-        self._ask_with_later_steps(step, gate)
-        while self._session.answer_count != answer_count:
-            check_again()
-            since_checks, answer_count = Stopwatch(self._session.runtime), self._session.answer_count
-            if gate.accepts:
-                gate = replace(self._resolve_gate(step), has_changed=True)
-                if not gate.accepts.items() <= self._session.history.accepted.items():
-                    confirm_gate(self._session, step, gate)
-        if since_checks.seconds > self._session.intervals.max_precheck_age:
-            self._enforce_checks(step, step_history)
-
-    def _resolve_open_gate(self, step: Step) -> Gate:
-        """Return the step's question, unless the user has answered it early and it is still the same."""
-        gate, answered = self._resolve_gate(step), self._early_answers.get(step.key)
-        if answered is None or gate.kind is GateKind.NONE:
-            return gate
-        if is_still_answered(gate, answered, self._session.history.accepted):
-            return Gate()
-        del self._early_answers[step.key]
-        return replace(gate, has_changed=True)
-
-    def _ask_with_later_steps(self, step: Step, gate: Gate) -> None:
-        """Ask the step's question, and then those of later steps that are known by now."""
-        early_gates = list(self._resolve_early_gates(step))
-        if gate.as_fact and early_gates and early_gates[0].kind is GateKind.PHRASE:
-            first = early_gates.pop(0)
-            confirm_gate(self._session, step, merge_offer(gate, first))
-            self._early_answers[first.step] = first
-        elif gate.kind is not GateKind.NONE:
-            confirm_gate(self._session, step, gate)
-        for early_gate in early_gates:
-            confirm_gate(self._session, step, early_gate)
-            self._early_answers[early_gate.step] = early_gate
-
-    def _resolve_early_gates(self, step: Step) -> Iterator[Gate]:
-        for later in list_steps_to_confirm_early(self._procedure, step, self._session.history):
-            if later.key in self._early_answers:
-                continue
-            if later.already_done and self._checker.run_check(step, later.already_done, "Checking").allowed:
-                continue
-            try:  # under the current step's key, for the progress on the screen
-                gate = self._checker.resolve_gate(replace(later, key=step.key, already_done=None))
-            except EtcdTuiError:  # it is asked once its step is reached
-                continue
-            if gate.kind is not GateKind.NONE and not gate.is_task:
-                yield replace(gate, step=later.key)
-
-    def _resolve_late_gate(self, step: Step) -> Gate | None:
-        procedure, history = self._procedure, self._session.history
-        asking_step = cover_gate(step) if step.key in self._early_answers else step
-        pause = find_pause_to_confirm(procedure, asking_step, history, self._cluster.view())
-        if pause is None:
-            return None
-        return self._resolve_gate(
-            replace(step, action=None, make_gate=partial(make_late_gate, procedure, step, history, pause))
-        )
-
-    def _resolve_gate(self, step: Step) -> Gate:
-        try:
-            return self._checker.resolve_gate(step)
-        except EtcdTuiError as exc:  # the current state could not be read
-            prompt_after_failure(self._session, step, str(exc))
 
     # -- Ending a run
 
