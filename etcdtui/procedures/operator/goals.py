@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any
 
 from etcdtui.advice_text import Advice
@@ -50,7 +49,7 @@ def check_control_plane_settled(context: StepContext, resource: Mapping[str, Any
         return result
     progressing = context.view().platform.progressing_operators
     if isinstance(progressing, Unknown):
-        return mark_unproven(check_without(progressing, result.reason))
+        return check_without(progressing, result.reason)
     if progressing:
         return CheckResult(False, f"Still rolling out: {join_with_and(progressing)}.")
     return result
@@ -66,27 +65,24 @@ def check_without(unread: Unknown, message: str) -> CheckResult:
     return CheckResult(False, f"Waiting for {describe_unknown([unread])}.")
 
 
-def mark_unproven(result: CheckResult) -> CheckResult:
-    """Make a wait hold for a while, because another rollout may follow."""
-    return replace(result, facts={**result.facts, PROVEN_FACT: False})
-
-
 def check_etcd_settled(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
     """Check that no etcd rollout is running or still to come, and that every node runs its usual pod."""
     rollout = parse_rollout(resource)
     if not rollout.is_complete:
         return CheckResult(False, rollout.description)
-    is_proven = True
+    is_proven, note = True, ""
     for check in (_check_voters, _check_pods, _check_configuration, _check_certificates):
         try:
             result = check(context, resource)
-        except Forbidden, NotFound:  # older releases record less in a revision
+        except (Forbidden, NotFound) as error:  # older releases record less in a revision
             is_proven = False
+            if isinstance(error, Forbidden):
+                note = "This login may not check whether another revision is due."
             continue
         if not result.allowed:
             return result
         is_proven &= result.facts.get(PROVEN_FACT, True)
-    return CheckResult(True, rollout.description, {PROVEN_FACT: is_proven})
+    return CheckResult(True, Advice(rollout.description, note), {PROVEN_FACT: is_proven})
 
 
 def _check_voters(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:

@@ -5,7 +5,7 @@ and after an API outage the operator does nothing for minutes. A status therefor
 operator has renewed its lease during the wait, which starts after the procedure's last change. No clocks are
 compared.
 
-A goal that cannot rule out another revision must hold for ``STEADY_SECONDS`` instead.
+A goal must also hold for ``STEADY_SECONDS``, unless it rules out another revision.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ STEADY_SECONDS = 120.0
 
 USUAL_RENEWAL_SECONDS = 70.0  # also on a single node
 
-# In the result of a goal: True if it has seen that no revision is due, and False if one may still follow.
+# In the result of a goal: True if it has seen that no revision is due, and None if a hold is of no use.
 PROVEN_FACT = "no_revision_due"
 
 AWAITING_LEASE_MESSAGE = (
@@ -60,7 +60,7 @@ class OperatorWait:
 
     ``goal`` evaluates the operator's status. ``members`` is a check of etcd itself, which does not depend on
     the operator. With ``is_operator_back``, an earlier step has waited for the lease, so a proven goal does
-    not wait for it again.
+    not wait for it again. With ``is_milestone``, a later step waits for further rollouts, so nothing is held.
     ``path`` may name another operator's resource; ``goal`` must then recognise a new status by its revision.
     """
 
@@ -70,10 +70,12 @@ class OperatorWait:
         *,
         members: Check | None = None,
         is_operator_back: bool = False,
+        is_milestone: bool = False,
         path: str = ETCD_PATH,
     ) -> None:
         self._goal, self._check_members, self._path = goal, members, path
         self._is_operator_back = is_operator_back
+        self._may_hold = goal is not None and not is_milestone
         self._started_at: float | None = None
         self._last_renewal: float | None = None
         self._has_lease = path == ETCD_PATH  # until the API says otherwise
@@ -123,7 +125,7 @@ class OperatorWait:
         status = CheckResult(True, "")
         if self._goal and (self.is_operator_working or self._is_operator_back):
             status = self._goal(context, resource)
-        is_proven = status.facts.get(PROVEN_FACT)
+        is_proven = status.facts.get(PROVEN_FACT, False)
         if not (self.is_operator_working or is_proven):
             note = LATE_LEASE_NOTE if context.now() - self._started_at > USUAL_RENEWAL_SECONDS else ""
             return CheckResult(False, _join_messages(members_result.reason, AWAITING_LEASE_MESSAGE, note))
@@ -137,7 +139,7 @@ class OperatorWait:
                 advice = "That is usual until the rollout has reached every node."
             quotes = quote_conditions(conditions)
             return CheckResult(False, _join_messages(message, quotes, advice))
-        if is_proven is False and not self._has_held_long_enough(context.now()):
+        if self._may_hold and is_proven is False and not self._has_held_long_enough(context.now()):
             hold_message = (
                 f"This must hold for up to {format_duration(STEADY_SECONDS)}, "
                 "in case another rollout follows."

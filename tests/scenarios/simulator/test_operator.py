@@ -5,7 +5,7 @@ from functools import cache, partial
 
 import pytest
 
-from etcdtui.errors import NotFound
+from etcdtui.errors import Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import ETCDS, LEASES, NODES, SECRETS
@@ -449,6 +449,20 @@ def test_wait_does_not_end_while_the_operator_is_slow_to_create_a_revision(simul
         cluster.advance(5)
     result = poll(etcdtui, wait, limit=1.5 * STEADY_SECONDS)[-1]
     assert not result.allowed and "has yet to create a revision" in result.reason
+
+
+@pytest.mark.parametrize("is_milestone", [False, True])
+def test_goal_that_proves_nothing_is_held_unless_it_is_a_milestone(simulate, is_milestone):
+    cluster, etcdtui = simulate(release="newest")
+    wait, started = OperatorWait(lambda *_: CheckResult(True, ""), is_milestone=is_milestone), cluster.now
+    assert poll(etcdtui, wait)[-1].allowed
+    assert (cluster.now - started < STEADY_SECONDS) == is_milestone
+
+
+def test_wait_says_when_the_login_may_not_read_a_revision(simulate):
+    cluster, etcdtui = simulate(release="newest")
+    cluster.api.errors = {("get", "secrets"): Forbidden("No.")}
+    assert "may not check" in poll(etcdtui, OperatorWait(check_control_plane_settled))[-1].reason
 
 
 def test_stability_window_restarts_after_an_api_outage(simulate):

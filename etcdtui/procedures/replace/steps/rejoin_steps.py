@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from etcdtui.advice_text import Advice, ShellCommand
@@ -33,7 +34,7 @@ from etcdtui.procedures.member.compare_hashes import compare_hashes
 from etcdtui.procedures.obstacle_checks import (
     Intent,
 )
-from etcdtui.procedures.operator.goals import check_control_plane_settled, mark_unproven
+from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.pod_watch import WatchedPods, watch_pods
 from etcdtui.procedures.replace import checks
@@ -106,7 +107,7 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
 
 def _check_settled_after_node_left(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
     """The operator drops its certificates only after the running rollout, and nothing shows that earlier."""
-    return mark_unproven(check_control_plane_settled(context, resource))
+    return replace(check_control_plane_settled(context, resource), facts={})  # no proof, so the wait holds
 
 
 def make_health_steps(decision: ReplaceDecision, *, node_leaves_last: bool) -> tuple[Step, ...]:

@@ -88,6 +88,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         explanation += f" The run does not wait for {powered_off_hosts}."
     # While a host is off, the rollout finishes only after its Node is deleted.
     installed_check = None if decision.missing_nodes else partial(check_installed, decision)
+    redeployed = OperatorWait(installed_check, members=make_members_joined_check(decision), is_milestone=True)
     redeploy_step = Step(
         key="redeploy etcd",
         title="Wait for the etcd redeployment",
@@ -101,10 +102,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             ),
             is_fallback=True,
         ),
-        goal=watch_pods(
-            OperatorWait(installed_check, members=make_members_joined_check(decision)).as_goal(),
-            WatchedPods(decision.is_joining),
-        ),
+        goal=watch_pods(redeployed.as_goal(), WatchedPods(decision.is_joining)),
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=840.0,
         changes=(make_redeploy_change("etcd"),),
@@ -145,7 +143,7 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
             return CheckResult(False, f"The operator has not installed etcd on {node} yet.")
         return _check_revision_created(decision, context, resource)
 
-    wait = OperatorWait(check_progress)
+    wait = OperatorWait(check_progress, is_milestone=True)
     check = PodWatch(wait, WatchedPods())
     started = stalled_since = context.now()
     last_reason, requested = "", False
@@ -213,7 +211,7 @@ def _check_settled_if_complete(
     if not absent:
         return check_control_plane_settled(context, resource)
     may_join = any(isinstance(node, Unknown) or (node is not None and node.ready) for node in absent)
-    return CheckResult(True, "", {PROVEN_FACT: False} if may_join else {})
+    return CheckResult(True, "", {PROVEN_FACT: False if may_join else None})
 
 
 def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]) -> CheckResult:

@@ -166,7 +166,7 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
     # The redeployment reason contains the previous revision, so that a resumed run knows it.
     displayed_patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION")
     check = _check_redeployed if operator_name == "etcd" else _check_redeployed_or_blocked
-    goal = OperatorWait(partial(check, decision), path=path).as_goal()
+    goal = OperatorWait(partial(check, decision), is_milestone=True, path=path).as_goal()
     # The other pods also exit when they lose their lease, so their exits are only shown.
     watched = WatchedPods(pod=operators.POD_BY_OPERATOR[operator_name])
     if operator_name == "etcd":

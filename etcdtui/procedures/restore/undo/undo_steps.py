@@ -31,7 +31,7 @@ from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Condition, Goal, LocalWork, Step, StepContext
 from etcdtui.procedures.engine.remaining_tasks import build_task_facts
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
-from etcdtui.procedures.operator.wait import PROVEN_FACT, OperatorWait
+from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.pod_watch import PodWatch, WatchedPods, watch_pods
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
@@ -245,7 +245,7 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     is_unhealthy = is_all_read and health.level not in (HealthLevel.HEALTHY, HealthLevel.UNKNOWN)
     cannot_settle = is_unhealthy or describe_blocked_rollout(view)
     if cannot_settle:
-        return CheckResult(True, "The etcd operator is working again.", {PROVEN_FACT: False})
+        return CheckResult(True, "The etcd operator is working again.")
     return check_control_plane_settled(context, resource)
 
 
