@@ -25,7 +25,7 @@ class _Revision(NamedTuple):
 
     number: int = 0
     voters: frozenset[int] | None = None
-    redeployment_reason: str | None = ""
+    redeployment_reason: str | None = None
 
 
 # The voters are those of the revision that the operator names, so they are read after its status.
@@ -105,7 +105,7 @@ def _list_if_supported(get_list: GetList, path: str, query: Sequence[tuple[str, 
 
 def _read_latest_revision(get: Get, operator: EtcdOperatorFacts | None, known: _Revision) -> _Revision:
     if not operator or not (number := operator.latest_revision):
-        return _Revision(redeployment_reason=None)
+        return _Revision()
     path = operator_activity.build_endpoints_path(number)
     voters, reason = _get_if_present(get, path, operator_activity.parse_voters), known.redeployment_reason
     if reason != operator.redeployment_reason:  # it is stored beside the whole manifest, so read it rarely

@@ -12,6 +12,7 @@ from etcdtui.procedures.engine.events import Progress
 from etcdtui.procedures.maintenance.prepare import PrepareRequest
 from etcdtui.procedures.maintenance.rolling import RollingRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from tests.search.agreement.cold_start import run_command
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.console import YesFlag
 from tests.sim.faults import inject, start_rollout
@@ -257,6 +258,16 @@ def test_forced_redeployment_is_refused_before_its_operator_reports_it(night):
             etcdtui.plan(RollingRequest("reboot", wait_seconds=0))
     cluster.advance(1200)
     assert run_unattended(etcdtui, "reboot")[1].ending is Ending.DONE
+
+
+def test_cleared_reason_for_a_redeployment_is_seen_by_a_new_process(night, tmp_path):
+    cluster, etcdtui, _ = night
+    force_redeployment(cluster)
+    cluster.advance(1200)
+    etcdtui.take_backup()
+    with mock.patch.object(cluster.operators, "step"):
+        cluster.store.patch(ETCDS, "cluster", build_redeployment_patch(""))
+        assert "an etcd rollout is pending" in run_command(cluster, tmp_path, f"maintenance {NODE_2}").text
 
 
 def test_checklist_that_is_stopped_before_any_reboot_leaves_no_open_run_and_no_reservation(night):
