@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.sources.failures import Fault
 from etcdtui.procedures.engine.events import Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.engine.phases import group_into_phases
@@ -20,6 +23,7 @@ from etcdtui.ui.procedure.activity import render_activity
 from etcdtui.ui.procedure.banner import render_run_position
 from etcdtui.ui.procedure.details import render_phase_details
 from etcdtui.ui.procedure.run_state import DisplayedRun
+from etcdtui.ui.procedure.stopping import describe_what_stays_down
 from etcdtui.ui.rendering.styled_text import Role
 from tests.support.displayed_runs import join_lines, replay_events
 from tests.support.records import make_record
@@ -326,6 +330,23 @@ async def test_stopping_a_restore_says_what_stays_down_and_its_result_offers_the
         await driver.press("escape")
         await driver.emit([Finished(Ending.STOPPED, "Stopped.")])
         assert "etcd and the API stay down." in driver.text and "B Undo" in driver.text
+
+
+@pytest.mark.parametrize(
+    ("view", "sentence"),
+    [
+        (fakes.make_member_down_view(), "etcd stays down on masternode3."),
+        (
+            fakes.with_unresponsive_member(fakes.make_healthy_view(), 2, fault=Fault.TLS),
+            "No vote is seen from masternode3.",
+        ),
+    ],
+)
+def test_only_a_member_that_is_seen_to_be_down_stays_down(view, sentence) -> None:
+    run = SimpleNamespace(
+        finished=None, procedure=SimpleNamespace(needs_locks=True), has_changed_cluster=True
+    )
+    assert describe_what_stays_down(run, assess_cluster(view)) == sentence
 
 
 async def test_early_question_shows_the_command_of_its_own_step() -> None:

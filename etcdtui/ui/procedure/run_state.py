@@ -336,6 +336,8 @@ class DisplayedRun:
         record.state = StepState.SKIPPED if event.already_done else event.state
         record.already_done = event.already_done
         record.skipped_by_user = event.state is StepState.SKIPPED and not event.not_needed
+        if record.skipped_by_user:  # the run asks again
+            self.confirmed_keys.clear()
         record.has_run = record.has_run or event.state is StepState.RUNNING
         record.message = event.message
         record.choices = event.choices

@@ -18,8 +18,11 @@ def describe_what_stays_down(run: DisplayedRun, assessment: Assessment) -> str:
         return "etcd and the API stay down."
     if assessment.health.level is HealthLevel.UNKNOWN:
         return "etcd is not seen to work, so it and the API may stay down."
-    down = [node.name for node in assessment.nodes if node.name and not (node.row and node.row.is_voting)]
+    nodes = [node for node in assessment.nodes if node.name and not (node.row and node.row.is_voting)]
+    down = [node.name for node in nodes if node.row is None or node.row.is_detached]
     sentences = [f"etcd stays down on {sanitize(join_with_and(down))}."] if down else []
+    if unconfirmed := [node.name for node in nodes if node.name not in down]:
+        sentences.append(f"No vote is seen from {sanitize(join_with_and(unconfirmed))}.")
     if assessment.view.platform.seen_etcd_operator.quorum_guard_off:
         sentences.append("The quorum guard stays off.")
     return " ".join(sentences)
