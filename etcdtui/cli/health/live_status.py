@@ -13,7 +13,6 @@ from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_saved_inventory, make_cluster, require_usable_kubeconfig
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError
-from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -61,9 +60,10 @@ def _warn_of_unfinished_rolling_runs(config: ClusterConfig, on_warning: Callable
         with suppress(EtcdTuiError):
             run = ClusterJournal(directory, config, lambda: None).read_run(path.stem)
             if run.cluster == config.name and run.is_resumable:
+                from etcdtui.procedures.maintenance.rolling import format_resume_command
+
                 position = f" at “{run.last_step.title}”" if run.last_step else ""
-                resume = format_cli_command("resume", run.id, "--yes")
-                command = resume if run.parameters.get("command") else format_cli_command()
+                command = format_resume_command(run)
                 message = Advice(f"A rolling run has stopped{position}. To go on with it, run:", command)
                 on_warning(sanitize(message, 4000))
 

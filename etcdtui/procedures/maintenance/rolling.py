@@ -94,16 +94,17 @@ class RollingRequest:
         return replace(build(context.make_run_id(KIND), view.name, decision), summary=summary)
 
 
+def format_resume_command(run: RunRecord) -> str:
+    """A checklist goes on in the dashboard."""
+    arguments = ("resume", run.id, "--yes") if run.parameters.get("command") else ()
+    return format_cli_command(*arguments)
+
+
 def _require_no_open_run(runs: Sequence[RunRecord], now: float) -> None:
     """Starting over would reboot its nodes again."""
     require_no_other_run(runs, KIND, now)
     if run := next((run for run in runs if run.kind == KIND and run.is_resumable), None):
-        resume = (
-            format_cli_command("resume", run.id, "--yes")
-            if run.parameters.get("command")
-            else format_cli_command()
-        )
-        close = format_cli_command("resume", run.id, "--close")
+        resume, close = format_resume_command(run), format_cli_command("resume", run.id, "--close")
         hint = Advice("To go on with it:", resume, "To start over instead, close it first:", close)
         raise NotAllowed(
             f"“{sanitize(run.title)}” is unfinished, and a new run would reboot its nodes again.",
