@@ -69,6 +69,7 @@ class OutageReferee:
         self.recorder = OutageRecorder(world.cluster)
         self._run = None  # the one that is being attended, or was last
         self._disrupter = None  # the last run that has stopped something, or let an operator do so
+        self._stopped_pods = set()  # their manifests were gone after its last stop
         self._last_chance_at = -1.0  # when that run began to check its last change that releases restarts
         self._released_at = -1.0  # by somebody else
         self._hit_at, self._voted_at = {}, {}  # by host
@@ -83,7 +84,9 @@ class OutageReferee:
     def begin(self, run):
         cluster, self._run = self._cluster, run
         run.started_at = run.started_at or cluster.now
-        if run is not self._disrupter and cluster.api.is_up and not truth.is_restart_ahead(cluster):
+        is_stop_ahead = self._stopped_pods & truth.list_pods_without_manifest(cluster)
+        is_calm = cluster.api.is_up and not (is_stop_ahead or truth.is_restart_ahead(cluster))
+        if run is not self._disrupter and is_calm:
             self._disrupter = None
 
     def end(self, run):
@@ -100,6 +103,8 @@ class OutageReferee:
             self._last_chance_at, run.releases_restarts = checked_at, True
         if change.effect in DISRUPTS | RELEASES_RESTARTS | {Effect.KILL_API_SERVER}:
             self._disrupter = run
+        if change.effect in (Effect.STOP_ETCD, Effect.STOP_POD):
+            self._stopped_pods = truth.list_pods_without_manifest(self._cluster)
 
     def note_colleagues_change(self, procedure, change, before):
         """A second etcdtui answers for its own plan."""

@@ -1,6 +1,7 @@
 """The referee reports an outage, unless it was announced or a new fault explains it."""
 
 from contextlib import ExitStack
+from copy import copy
 from dataclasses import replace
 
 import pytest
@@ -19,9 +20,11 @@ from tests.search.events import apply_event
 from tests.search.generation import draw_case
 from tests.search.properties import Property, Violation
 from tests.search.report import format_failure
+from tests.search.rules import Change, Effect
 from tests.search.starts import STARTS
 from tests.search.trial import Outcome
 from tests.sim.cluster import NODE_1, NODE_2
+from tests.sim.files import MANIFESTS
 
 pytestmark = pytest.mark.tier("ci")
 PASSED = CheckResult(True, "")
@@ -131,6 +134,22 @@ def test_slow_event_does_not_explain_the_restarts_of_an_operator(begin):
     with reports_outage(), world.referee.outages.watch_injection():
         world.cluster.advance(60)
         restart_member(world)
+
+
+@pytest.mark.parametrize("is_stopped_by_restore", [True, False])
+def test_undo_answers_for_an_outage_unless_its_restore_has_stopped_the_pods(begin, is_stopped_by_restore):
+    world, restore = begin("restore-working")
+    undo, outages = copy(restore), world.referee.outages
+    restore.typed_count = 1
+    outages.note_change(restore, Change(Effect.STOP_ETCD, NODE_1), world.cluster.now)
+    for name in (NODE_1, NODE_2):
+        world.cluster.hosts[name].files.remove(MANIFESTS["etcd"])
+        if is_stopped_by_restore:
+            outages.note_change(restore, Change(Effect.STOP_ETCD, name), world.cluster.now)
+    world.referee.begin(undo)
+    with ExitStack() if is_stopped_by_restore else reports_outage("lost quorum to a stopped member"):
+        world.cluster.advance(60)
+    assert count_outages(world) == 1
 
 
 def test_guard_that_is_turned_off_after_the_last_check_explains_a_rollout(trials):
