@@ -225,7 +225,8 @@ def assess_survivor_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple
         count = format_revision_count(loss.revisions)
         if loss.holder:
             losses.append(f"{count} of {loss.holder}")
-            message = f"{survivor.name} lacks {count} that {loss.holder} has."
+            subject = f"The moved data on {survivor.name}" if survivor.is_moved else survivor.name
+            message = f"{subject} lacks {count} that {loss.holder} has."
         else:
             losses.append(f"{count} that another member had")
             message = f"{survivor.name} lacks {count} that another member had when it last responded."
