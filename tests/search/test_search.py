@@ -33,6 +33,8 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "outage that begins once the undo is planned": "undo-half-done,4.16,3,ssh,resume,23120302,booted,"
+    "hosts-return,skips,slow-link",
     "snapshot of an abandoned undo": "undo-finished,4.16,3,ssh,resume,38,lagging,learner,hosts-return,"
     "fault-removed:2:540:question:paused:0,members-return:0:149:question:left:0,"
     "fault-stopped:2:300:command:paused:20,fault-chrony:1:706:command:running:0",
@@ -270,6 +272,8 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "successors whose Machines a restore forgot": "replace-restored-set,4.22,3,ssh,abandon,23120045,skips,"
+    "static-addresses,fault-removed:1:377:command:killed:200",
     "backup on a host that lacks a static pod": "undo-survivor,4.16,3,ssh,undo,23015364,login=none,"
     "saved=outdated,leaves=killed,at=978,hours=72,later=nospace,returns=colleague,lagging,learner,"
     "chooses-host,hosts-return,slow-link",

@@ -357,7 +357,8 @@ def _include_other_lost_machines(
     for node in other_nodes[: decisions[-1].missing_voter_count]:
         if any(node.machine and node.machine.name == other.platform.machine for other in planned):
             continue
-        _require_silent_host(context, node)
+        if node.is_usable:  # no kubelet revives a Machine that has failed
+            _require_silent_host(context, node)
         decision = _build_further_decision(ReplaceRequest(node=node.name), context, node, judgement, planned)
         members = tuple(member for member in decision.members if member.id not in removed_ids)
         planned.append(replace(decision, members=members))

@@ -1,7 +1,10 @@
 """Replacements in clusters that differ from the usual one, and what their waits show."""
 
+from contextlib import ExitStack
+
 import pytest
 
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -127,6 +130,27 @@ def test_rebuilt_host_may_request_a_certificate_for_its_ipv6_address(simulate):
     cluster.delete_object(NODES, NODE_3)
     expected = list_expected_nodes(etcdtui.prepared.decision.members[0], etcdtui.monitor.get_api_client())
     assert expected == {NODE_3: {cluster.hosts[NODE_3].address}}
+
+
+@CI
+def test_no_old_name_may_request_a_certificate_before_the_set_has_created_a_machine(simulate):
+    cluster, etcdtui = simulate(lose_two_nodes, machines="set", delays=SHORT_DELAYS)
+    decision = etcdtui.plan(ReplaceRequest(node=NODE_3)).decision.members[0]
+    cluster.delete_object(MACHINES, "prod-master-1")
+    assert list_expected_nodes(decision, etcdtui.monitor.get_api_client()) == {}
+
+
+@CI
+@pytest.mark.parametrize("phase", ["Running", "Failed"])
+def test_running_host_of_another_lost_node_is_spared_unless_its_machine_has_failed(simulate, phase):
+    cluster, etcdtui = simulate(lose_two_nodes, machines="set", delays=SHORT_DELAYS)
+    cluster.hosts[NODE_2].power_on()
+    cluster.hosts[NODE_2].kubelet = "inactive"
+    etcdtui.wait(60)
+    cluster.store.patch(MACHINES, "prod-master-1", {"status": {"phase": phase}})
+    etcdtui.monitor.refresh_view(10)
+    with ExitStack() if phase == "Failed" else pytest.raises(NotAllowed, match="its host is running"):
+        assert len(etcdtui.plan(ReplaceRequest(node=NODE_3)).decision.members) == 2
 
 
 @CI

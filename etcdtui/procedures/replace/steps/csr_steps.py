@@ -69,8 +69,8 @@ def _format_question(decision: ReplaceDecision, requests: Sequence[CertificateRe
 def list_expected_nodes(decision: ReplaceDecision, api: KubernetesApi) -> dict[str, set[str]]:
     """Return the nodes that may be the new host, each with the known names and addresses.
 
-    They come from the new control plane Machines. Without any, the old name is expected, as are the other
-    names that a rebuilt host may have.
+    They come from the new control plane Machines. If none names its host, the old name is expected, as are
+    the other names that a rebuilt host may have. A host that a Machine has yet to create has no name.
     """
     remaining_names = decision.other_node_names
     names_by_node: dict[str, set[str]] = {}
@@ -79,17 +79,19 @@ def list_expected_nodes(decision: ReplaceDecision, api: KubernetesApi) -> dict[s
     machine_documents = list_if_supported(api, MACHINES_PATH)
     # If the planned Machine was not needed, the host belongs to the one that took its place.
     successor_names &= {_get_name(document) for document in machine_documents}
+    is_name_open = decision.may_reuse_name
     for document in machine_documents:
         machine = parse_machine(document)
         if machine is None or not machine.control_plane or machine.uid == decision.platform.machine_uid:
             continue
-        if successor_names and machine.name not in successor_names:
+        if not machine.is_usable or (successor_names and machine.name not in successor_names):
             continue
         nodes = {machine.node} if machine.node else set(machine.names)
+        is_name_open |= bool(machine.addresses) and not nodes
         for node in nodes - remaining_names:
             names_by_node.setdefault(node, set()).update(machine.names, machine.addresses)
     node_documents = list_if_supported(api, NODES_PATH)
-    if not names_by_node:
+    if not names_by_node and is_name_open:
         hosts = set(map(parse_url_host, decision.target.peer_urls))
         names_by_node = {name: set() for name in _list_possible_new_names(decision, api, node_documents)}
         if decision.reusable_name:
