@@ -1,7 +1,5 @@
 """Entry point of ``etcdtui`` and ``python -m etcdtui``."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import signal

@@ -7,8 +7,6 @@ Any message that advises a command is an ``Advice``, so that output can give the
 own JSON field. Journals and stored views keep only the one-line form.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import pairwise
 from typing import Self

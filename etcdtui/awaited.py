@@ -4,8 +4,6 @@ Threads of the runtime inherit the tracker. The watchers have none, so their pol
 blamed for another wait.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ Every message is a sentence for a tired user: what failed, on which host, and th
 the next step. Exceptions from libraries are converted once, where they occur, with ``from exc``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -7,8 +7,6 @@ Use this module for all calls that run side by side. It logs an unexpected excep
 so that a fault of ours never looks like a host that did not answer.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ It keeps the lines of a log and the quotes of JSON, and the names of Secrets, wh
 A secret without a telling name or form cannot be recognized.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable

@@ -4,8 +4,6 @@ The program uses ``THREADED_RUNTIME``. Tests pass a runtime in which time is vir
 order of events, so code that has a runtime must never sleep, block or start a thread without it.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time

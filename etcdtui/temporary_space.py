@@ -4,8 +4,6 @@
 place for a cluster's secrets.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Sequence

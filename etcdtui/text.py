@@ -4,8 +4,6 @@ humanize is imported inside the functions that need it, because neither the firs
 number.
 """
 
-from __future__ import annotations
-
 import shlex
 import unicodedata
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """SVG shapes for the characters that must fill their cell exactly, or that many fonts lack."""
 
-from __future__ import annotations
-
 import unicodedata
 
 CELL_WIDTH, CELL_HEIGHT = 9, 18  # pixels

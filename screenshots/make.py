@@ -4,8 +4,6 @@ The program runs as in the demo, without a terminal, and its screen is saved as 
 machine. With ``--only NAME ...``, the other pictures stay as they are.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib

@@ -1,7 +1,5 @@
 """Joins screenshots into one SVG that plays them in a loop."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from screenshots.svg_export import Screenshot, render_svg

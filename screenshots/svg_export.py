@@ -3,8 +3,6 @@
 Lines, blocks, braille and the status symbols are shapes, and each letter has its own position.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

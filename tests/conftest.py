@@ -1,7 +1,5 @@
 """Settings for slow machines, and the plugins that every test runs with."""
 
-from __future__ import annotations
-
 import functools
 import gc
 import os

@@ -4,8 +4,6 @@ Its output goes to a file, which it holds locked for as long as it runs. A pipe 
 is gone. A second file gets its process group, and then its exit code.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal

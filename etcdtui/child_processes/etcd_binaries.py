@@ -1,7 +1,5 @@
 """Finds the etcd binaries on this machine."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import re

@@ -3,8 +3,6 @@
 A process pool is not used, because one killed worker would fail all its calls.
 """
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import signal

@@ -1,7 +1,5 @@
 """Starts child processes in their own groups, and finds, signals and stops them with their descendants."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

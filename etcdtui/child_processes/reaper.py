@@ -4,8 +4,6 @@ It receives the list of child processes through a pipe. When the pipe closes, af
 it kills them and removes the registered files.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select

@@ -1,7 +1,5 @@
 """The completion command, which prints a shell script that completes commands without starting etcdtui."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from typing import cast

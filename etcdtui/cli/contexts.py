@@ -1,7 +1,5 @@
 """The clusters that `:ctx` offers: the initial one, those in clusters.toml, and the kubeconfig's contexts."""
 
-from __future__ import annotations
-
 import argparse
 import os
 from collections.abc import Callable

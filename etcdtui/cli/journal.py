@@ -1,7 +1,5 @@
 """The journal command, which shows what was done, when and by whom."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from contextlib import suppress

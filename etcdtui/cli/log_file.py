@@ -3,8 +3,6 @@
 The loggers of libraries are excluded, because they quote headers and bodies.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import platform

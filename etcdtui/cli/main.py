@@ -3,8 +3,6 @@
 Slow imports are inside the functions that need them.
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 import logging

@@ -1,7 +1,5 @@
 """The help command, which prints the manual as text for a terminal, a pager or a file."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """How commands react to the signals that ask them to end."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The space command, which shows what takes up space in the running cluster or in a backup."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

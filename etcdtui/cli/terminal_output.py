@@ -6,8 +6,6 @@ Colour comes from the data, as a ``ColouredText``, and is added after wrapping. 
 from the roles of the palette instead.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

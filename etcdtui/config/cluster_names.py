@@ -1,7 +1,5 @@
 """Derives a name for a cluster that is not in clusters.toml. Its records are stored under that name. Pure."""
 
-from __future__ import annotations
-
 import hashlib
 import ipaddress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Parses clusters.toml. An unknown key raises an error that names the file, the key and the closest match."""
 
-from __future__ import annotations
-
 import os
 import re
 import tomllib

@@ -3,8 +3,6 @@
 tomli-w is not used, because it always gives each retention rule a table of its own.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Reads the contexts of a kubeconfig without logging in."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

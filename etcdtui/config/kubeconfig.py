@@ -1,7 +1,5 @@
 """Finds, parses and merges kubeconfig files as kubectl does. No other code reads them."""
 
-from __future__ import annotations
-
 import copy
 import os
 import re

@@ -1,7 +1,5 @@
 """Parses the YAML or JSON of a kubeconfig. Names and passwords keep their spelling."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from typing import Any

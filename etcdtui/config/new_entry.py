@@ -1,7 +1,5 @@
 """Makes the entry for a cluster that flags have opened, and appends it to clusters.toml."""
 
-from __future__ import annotations
-
 import os
 import tomllib
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Identifies the user and process behind a run or a debug pod, and checks whether that process still runs."""
 
-from __future__ import annotations
-
 import os
 import socket
 from dataclasses import dataclass

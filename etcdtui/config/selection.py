@@ -4,8 +4,6 @@ A cluster has the same name, stores, read_only and host_api no matter how it is 
 all clusters of clusters.toml as ``configured``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import reduce

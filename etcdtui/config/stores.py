@@ -4,8 +4,6 @@ The keys of each kind of store are the fields of its settings class, which is de
 manual page "stores" explains all keys. Secrets do not belong in the file.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import MISSING, fields

@@ -3,8 +3,6 @@
 msgspec is not used, because its errors neither name the file nor suggest the key that was meant.
 """
 
-from __future__ import annotations
-
 import difflib
 import os
 from collections.abc import Collection

@@ -1,7 +1,5 @@
 """Reads small user-written text files in any encoding that common editors produce."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

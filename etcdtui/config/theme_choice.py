@@ -1,7 +1,5 @@
 """The theme that the user chose last, which is kept in a file of one word."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The user who runs etcdtui: their name, and their directories for configuration, state and backups."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import re

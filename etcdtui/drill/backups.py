@@ -1,7 +1,5 @@
 """Takes the backups that a lab already has when the user first sees it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """All drills, in the recommended order."""
 
-from __future__ import annotations
-
 import difflib
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -1,7 +1,5 @@
 """Evaluates a finished drill and describes the result. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The data types that define a drill: its situation, its texts and how it is evaluated."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """What the demo adds to a lab: an initial backup and a menu of faults."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Callable

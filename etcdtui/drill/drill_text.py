@@ -1,7 +1,5 @@
 """Formats the list of drills, the briefing and the evaluation as lines for the terminal."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterable, Iterator
 from pathlib import Path

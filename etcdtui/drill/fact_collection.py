@@ -1,7 +1,5 @@
 """Collects the facts of a drill from the journal and the lab's status."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The facts about a finished drill, on which its evaluation is based."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.diagnosis.causes import Cause

@@ -1,7 +1,5 @@
 """The entries of the demo's fault menu, each of which names the nodes that it affects. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

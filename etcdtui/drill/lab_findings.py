@@ -1,7 +1,5 @@
 """The findings of a lab, without advice that only suits a real cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind

@@ -1,7 +1,5 @@
 """Wraps the cluster that the user interface sees, in order to record the user's diagnoses."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import Any

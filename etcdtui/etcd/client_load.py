@@ -1,7 +1,5 @@
 """Measure the load from clients: large reads from etcd's log, and a sample of writes from a short watch."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Read OpenShift's ClusterVersion object from etcd."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Build commands for etcd as argv tuples. Nothing is run or quoted here."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

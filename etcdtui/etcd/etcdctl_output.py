@@ -1,7 +1,5 @@
 """Parse the output of etcdctl into model objects."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.errors import UnexpectedOutput

@@ -3,8 +3,6 @@
 The gateway listens on the client port, unless ``--listen-client-http-urls`` sets another one.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Mapping

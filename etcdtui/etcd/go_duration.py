@@ -1,7 +1,5 @@
 """Durations as Go prints them, in etcd's logs and etcdctl's output."""
 
-from __future__ import annotations
-
 import durationpy
 
 

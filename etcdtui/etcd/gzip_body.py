@@ -1,7 +1,5 @@
 """Unpacks a response that its sender may have compressed."""
 
-from __future__ import annotations
-
 import zlib
 
 from etcdtui.errors import UnexpectedOutput

@@ -1,7 +1,5 @@
 """An HTTP/1.1 encoder and parser for pipelined requests on one connection. It opens no sockets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import lru_cache

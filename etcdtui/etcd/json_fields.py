@@ -6,8 +6,6 @@ zero, false or empty are omitted. Invalid values raise UnexpectedOutput.
 msgspec is not used, because its import would delay the first verdict.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

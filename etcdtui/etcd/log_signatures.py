@@ -3,8 +3,6 @@
 A message that can be fatal counts only in its context: its level, what followed it, and how the run ended.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 The page has thousands of lines, and only the series below are parsed. prometheus_client would parse all.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

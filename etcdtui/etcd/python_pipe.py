@@ -3,8 +3,6 @@
 It behaves like ``make_openssl_pipe_command``, and its errors contain OpenSSL's own messages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 # Arguments: address, port, certificate, key, CA. Works with Python 3.6 and newer.

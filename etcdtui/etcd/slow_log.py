@@ -3,8 +3,6 @@
 Lines may be truncated, so they are not parsed as JSON.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import replace

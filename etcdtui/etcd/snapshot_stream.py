@@ -3,8 +3,6 @@
 The response is a series of JSON lines. Each holds a chunk in base64, and the last one holds the SHA-256.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Iterable, Iterator

@@ -3,8 +3,6 @@
 etcdctl nearly always reports "context deadline exceeded", and gives the real reason on another line.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ or action depends on them, except in the migration of the oldest journal records
 messages to avoid repeats, and adjusts their capitals and punctuation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -4,8 +4,6 @@ The style is set for the whole process, like a locale. Messages that use it must
 functions, never at import time. The model takes the style from its view or from a parameter instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 

@@ -4,8 +4,6 @@ A message therefore refers to a key only through a ``HintStyle``. The model take
 ``ClusterView.hints``, and other code takes it from ``current_hints.py``.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass
 from enum import Enum

@@ -1,7 +1,5 @@
 """The next step that a finding or a refusal suggests, as structured data."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """The base of the codes that scripts can match on in JSON output."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Refusal codes. The values are public: they appear in JSON and in the journal, and must never change."""
 
-from __future__ import annotations
-
 from etcdtui.guidance.public_code import PublicCode
 
 

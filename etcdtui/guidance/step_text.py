@@ -1,7 +1,5 @@
 """What the dashboard and the command line show below the sentence of a step or a refusal."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, find_runnable_command, list_commands
 from etcdtui.guidance.next_step import NextStep
 

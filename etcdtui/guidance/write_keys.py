@@ -3,8 +3,6 @@
 Read-only mode refuses them. In that mode, advice points to a command to run manually or to a manual page.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 

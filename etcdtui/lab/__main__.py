@@ -1,7 +1,5 @@
 """The lab's command line: `etcdtui lab`, or `python -m etcdtui.lab` without the rest of the program."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Registers functions as actions of a lab. The first line of an action's docstring is its help text."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The steady small writes of a running cluster: leases that are renewed while the API server is up."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

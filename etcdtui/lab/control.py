@@ -1,7 +1,5 @@
 """The control connection to a running lab: one line of JSON each way over loopback, protected by a token."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import shlex

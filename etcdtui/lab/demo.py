@@ -1,7 +1,5 @@
 """Runs a lab in a child process that exits with its parent. Used by `etcdtui demo` and the live tests."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 import subprocess

@@ -1,7 +1,5 @@
 """Creates the directories and files of a control plane host, laid out as in OpenShift."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

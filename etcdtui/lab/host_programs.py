@@ -3,8 +3,6 @@
 Without one of them, a script fails in a way that looks like a fault of the host, and the diagnosis is wrong.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -1,7 +1,5 @@
 """Queries the etcd members through the JSON gateway, with mutual TLS."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

@@ -1,7 +1,5 @@
 """The parts that all Kubernetes objects in the lab have in common."""
 
-from __future__ import annotations
-
 import datetime
 import time
 import uuid

@@ -1,7 +1,5 @@
 """Reads and changes stored API objects by the rules of Kubernetes: merge patches and finalizers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 

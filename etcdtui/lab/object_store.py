@@ -1,7 +1,5 @@
 """Stores the objects of the lab's API server by resource and name, with increasing resource versions."""
 
-from __future__ import annotations
-
 import copy
 import threading
 import uuid

@@ -1,7 +1,5 @@
 """The directories, ports and names of a lab, all chosen before anything starts."""
 
-from __future__ import annotations
-
 import errno
 import json
 import random

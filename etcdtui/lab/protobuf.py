@@ -3,8 +3,6 @@
 This shares no code with the program's decoder, so it also serves as an independent check of that decoder.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ One script source serves several releases. The lines ``#if FEATURE``, ``#unless 
 ``#end`` mark the parts for releases with or without that feature.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from functools import cache

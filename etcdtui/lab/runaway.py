@@ -1,7 +1,5 @@
 """A runaway controller that rewrites a few objects in its namespace in an endless loop."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

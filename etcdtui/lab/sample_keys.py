@@ -1,7 +1,5 @@
 """Generates sample keys like those of a real control plane, so that backups have some content."""
 
-from __future__ import annotations
-
 import base64
 import json
 import random

@@ -1,7 +1,5 @@
 """Builds plausible objects for a sample application, with one function for each kind."""
 
-from __future__ import annotations
-
 import base64
 import random
 import uuid

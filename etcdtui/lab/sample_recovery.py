@@ -1,7 +1,5 @@
 """Decides which samples of a deleted namespace are back, although their bytes differ. No I/O."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Reads and writes the sample objects in the lab's etcd, with the transactions that an API server uses."""
 
-from __future__ import annotations
-
 import base64
 import json
 import uuid

@@ -1,7 +1,5 @@
 """Builds the ReplicaSet and the pods that belong to a Deployment, and their status. No I/O."""
 
-from __future__ import annotations
-
 import json
 import random
 import zlib

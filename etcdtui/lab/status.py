@@ -1,7 +1,5 @@
 """The ``status`` action, which reports what is running in a lab and which actions were run on it."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from dataclasses import asdict

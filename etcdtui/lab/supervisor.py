@@ -1,7 +1,5 @@
 """Starts all parts of a lab in order, monitors them, and stops them."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import threading

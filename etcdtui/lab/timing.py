@@ -1,7 +1,5 @@
 """How long the lab's controllers take: seconds instead of minutes, and even less in tests."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields
 from typing import Self
 

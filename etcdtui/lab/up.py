@@ -1,7 +1,5 @@
 """`etcdtui lab up`: runs a lab in the foreground until it is stopped."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Records the users' keys in etcd before a fault, compares them afterwards, and writes additional ones."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -3,8 +3,6 @@
 # The types for PyYAML are a separate package that need not be installed.
 # mypy: disable-error-code="import-untyped"
 
-from __future__ import annotations
-
 from typing import Any
 
 import yaml

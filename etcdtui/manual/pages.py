@@ -1,7 +1,5 @@
 """The pages of the manual, and their order in the index."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Searches all sections of the manual."""
 
-from __future__ import annotations
-
 import math
 import re
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Remembers which kinds the API does not have, because each request through a host starts a process."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Keeps a reading of each part of the Kubernetes API, so that one that is slow or fails hides no other."""
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

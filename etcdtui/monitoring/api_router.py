@@ -7,8 +7,6 @@ A host must have the cluster ID that the API or etcd reported. Before the first 
 API must also be the api. name in the user's kubeconfig, if there is one.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Inspects the API server of one host."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.openshift.host.api_pod import build_api_pod_script, parse_api_pod
 from etcdtui.openshift.paths import Layout

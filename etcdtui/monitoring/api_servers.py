@@ -1,7 +1,5 @@
 """Queries each API server on its own, because a load balancer shows only one of their caches."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A log of every command that was run on a host, with its result, for the command log screen."""
 
-from __future__ import annotations
-
 import logging
 import shlex
 import threading

@@ -1,7 +1,5 @@
 """Queries a member with etcdctl. This is the slower fallback for when the gateway pipe cannot be used."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.errors import (

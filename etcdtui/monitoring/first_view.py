@@ -6,8 +6,6 @@ doctor and a restore wait for the whole ConnectTimeout of every host whose last 
 other commands until etcd can be queried. status --timeout keeps its own limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

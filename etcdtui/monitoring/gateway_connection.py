@@ -1,7 +1,5 @@
 """Opens connections to a member's HTTP gateway through the query host."""
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from etcdtui.etcd.commands import make_openssl_pipe_command

@@ -3,8 +3,6 @@
 Up to version 3.6, etcd loads the values of a page even if it sends none, so the pages are as small as oc's.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ NOSPACE alarm. Listing the keys instead would make etcd load every value. The sn
 goes into an unnamed file, which disappears with this process however it exits.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

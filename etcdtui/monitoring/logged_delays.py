@@ -1,7 +1,5 @@
 """Reads the delays that the members logged in the last minutes, including those before etcdtui started."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.errors import Unreachable

@@ -6,8 +6,6 @@ they explain the member's state. A diagnosis that rests on missing responses wai
 ``PROBE_TIMEOUT``, because a busy host responds late.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

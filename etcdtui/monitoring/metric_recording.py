@@ -1,7 +1,5 @@
 """Adds an endpoint's latest responses to the metric history."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from etcdtui.model.cluster.measurements.history import FAILED_READ, GraphMetric, MetricHistory

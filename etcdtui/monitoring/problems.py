@@ -1,7 +1,5 @@
 """Converts errors into the model's problems."""
 
-from __future__ import annotations
-
 from etcdtui import errors
 from etcdtui.model.sources.failures import Fault, SourceFailure
 

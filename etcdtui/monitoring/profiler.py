@@ -6,8 +6,6 @@ From 10 writes per second, it watches all keys for at most 1.5 seconds, 300 writ
 through memory, but only their size is kept. It reads at most 5,000 lines of etcd's log.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """Checks again from other hosts before "no quorum" is reported, because the query host may be isolated."""
 
-from __future__ import annotations
-
 import time
 
 from etcdtui.errors import EtcdTuiError

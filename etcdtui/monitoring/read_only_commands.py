@@ -4,8 +4,6 @@ first.
 An unknown command counts as a change, so that no change is ever hidden.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 from itertools import pairwise

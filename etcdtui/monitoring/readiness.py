@@ -1,7 +1,5 @@
 """Predicates that tell whether a view is ready, that is, whether its sources have responded or failed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdtui.model.assessment.assessment import assess_cluster

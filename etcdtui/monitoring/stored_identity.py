@@ -1,7 +1,5 @@
 """Reads which OpenShift cluster the hosts' etcd holds. It uses only SSH, because the API is in doubt."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 The rules for NO_PROXY are our own, because those of requests misread ports, address ranges and IPv6.
 """
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import os

@@ -1,7 +1,5 @@
 """Find the error of the socket or of TLS inside the libraries' exceptions."""
 
-from __future__ import annotations
-
 
 def find_root_cause(exc: BaseException) -> BaseException:
     # urllib3 passes a proxy's TLS error as an argument, without chaining it.

@@ -1,7 +1,5 @@
 """Decide which certificates are accepted, regardless of the Python version."""
 
-from __future__ import annotations
-
 import os
 import ssl
 

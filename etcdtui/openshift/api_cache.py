@@ -5,8 +5,6 @@ leader ends the caches' watches, and then they answer nothing. Each kind has its
 the last revision that this cache has seen.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Mapping
 from typing import Any, Final

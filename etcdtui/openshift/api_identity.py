@@ -1,7 +1,5 @@
 """The name under which etcdtui appears to the API server."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdtui import __version__

@@ -1,8 +1,6 @@
 """Parses Kubernetes and OpenShift objects (raw JSON) into facts. Null,
 missing and invalid values are skipped."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Reads each part of the Kubernetes API on its own, and combines the readings into the platform's facts."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 A name does not identify a container: a hosted control plane also has ``etcd`` and ``kube-apiserver``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 

@@ -7,8 +7,6 @@ The server's table shows which requests are pending. The oc of a host cannot ask
 10 requests are pending, only the first 100 are read, unless the rules need all of them.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import copy

@@ -4,8 +4,6 @@ It uses the image of the node's etcd pod, which is certainly present there;
 only its shell and chroot are needed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

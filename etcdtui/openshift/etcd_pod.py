@@ -4,8 +4,6 @@ The pod's etcdctl container has the client, the certificates and etcd's data, an
 name with the node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

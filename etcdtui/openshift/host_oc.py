@@ -3,8 +3,6 @@
 remote/README.md says which kubeconfig is used, and why.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 A null, missing or invalid value is returned as an empty one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Machines of OpenShift's Machine API, and the manifest of a replacement. No I/O."""
 
-from __future__ import annotations
-
 import copy
 import hashlib
 import itertools

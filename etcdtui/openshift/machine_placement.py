@@ -1,7 +1,5 @@
 """Adapts the copy of another node's Machine, so that it takes the place of a lost one. No I/O."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Mapping, Sequence
 from typing import Any

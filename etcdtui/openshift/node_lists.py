@@ -1,7 +1,5 @@
 """Lists the control plane's Nodes without the workers of a large cluster, which have megabytes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The ``oc`` command that is equivalent to a request to the Kubernetes API."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 The operator's status does not say when it was written, and after a restore it is the status from the backup.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64encode
 from collections.abc import Mapping

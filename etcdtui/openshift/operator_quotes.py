@@ -4,8 +4,6 @@ A ClusterOperator quotes the conditions of the operator's own resource, each lin
 Source: library-go, ``UnionCondition`` and ``node_controller.go``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

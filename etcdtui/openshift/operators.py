@@ -1,7 +1,5 @@
 """Operators of the static pods: secrets, forced rollouts, and the progress of a rollout. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

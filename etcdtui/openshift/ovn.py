@@ -4,8 +4,6 @@ the restored cluster does not have.
 Source: “Restoring to a previous cluster state” in OpenShift 4.14 to 4.17.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

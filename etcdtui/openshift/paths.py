@@ -1,7 +1,5 @@
 """Paths on a control plane host. Every path can be overridden in clusters.toml."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass, fields
 

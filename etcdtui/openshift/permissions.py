@@ -1,7 +1,5 @@
 """The API permissions that each procedure needs, and the access reviews that test for them. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """State of etcd's containers from its pod and logs, for hosts without access to the container runtime."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

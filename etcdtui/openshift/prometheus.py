@@ -4,8 +4,6 @@ The queries run with curl inside the Prometheus pod, because its route does not 
 and the API server's proxy does not forward the login. All parsers raise UnexpectedOutput.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from itertools import pairwise
 from math import ceil

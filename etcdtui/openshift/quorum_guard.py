@@ -3,8 +3,6 @@
 An override in ``unsupportedConfigOverrides`` of the operator's resource disables it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

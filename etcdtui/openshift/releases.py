@@ -3,8 +3,6 @@
 Nothing is guessed: unknown features are None. Source: all release branches of the cluster-etcd-operator.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import StrEnum

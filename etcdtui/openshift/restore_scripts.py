@@ -4,8 +4,6 @@ The release does not tell which script a host has: the two can differ after an u
 before an update. Unknown scripts are refused rather than guessed at.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

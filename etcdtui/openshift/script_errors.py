@@ -1,7 +1,5 @@
 """The error messages of OpenShift's scripts for backups and restores."""
 
-from __future__ import annotations
-
 from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 
 # The script overwrites the host's etcdctl before it takes the snapshot, and removes its files if that fails.

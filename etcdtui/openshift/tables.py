@@ -1,7 +1,5 @@
 """Lists in the API's Table form, which has the columns of ``oc get`` instead of the objects."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -6,8 +6,6 @@ silently. Source: kube-apiserver's watch cache, which sends 410 as an event of t
 without the cache it is an HTTP status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from typing import Any, Final

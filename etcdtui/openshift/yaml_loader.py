@@ -1,7 +1,5 @@
 """The one YAML loader, with its limits. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final

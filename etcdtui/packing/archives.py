@@ -1,7 +1,5 @@
 """Lists tar and zip archives in one pass, within limits that all archives of a reader share."""
 
-from __future__ import annotations
-
 import math
 import stat
 import tarfile

@@ -1,7 +1,5 @@
 """Reads data that can be read only once, as blocks. What precedes a damaged part is still delivered."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

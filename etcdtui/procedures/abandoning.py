@@ -1,7 +1,5 @@
 """What becomes of an open run that is not resumed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.errors import NotAllowed

@@ -1,7 +1,5 @@
 """Steps in which the user accepts risks. A plan records them in its decision and has one step for each."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.model.planning.risks import AcceptableRisk

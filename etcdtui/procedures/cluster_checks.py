@@ -1,7 +1,5 @@
 """Checks of the members that several procedures share. They tell missing data from a failure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from etcdtui.advice_text import Advice

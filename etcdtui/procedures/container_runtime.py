@@ -1,7 +1,5 @@
 """What to do when a host's container runtime has not listed its containers."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, ShellCommand
 
 LATE_RUNTIME_ADVICE = Advice(

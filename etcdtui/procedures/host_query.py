@@ -1,7 +1,5 @@
 """Run one of etcdtui's scripts on a host to read its state. An incomplete answer counts as no answer."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.guidance.check_result import CheckResult

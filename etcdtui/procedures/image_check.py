@@ -1,7 +1,5 @@
 """Checks that a host has the images of the pods that a procedure will start, before it stops anything."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The interrupted runs of one cluster: their current state, and how to resume or abandon them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

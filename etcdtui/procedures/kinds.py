@@ -1,7 +1,5 @@
 """The kinds of procedures, and the rules that the engine applies to each. It is imported at every start."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

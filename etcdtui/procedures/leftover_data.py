@@ -1,7 +1,5 @@
 """Move old data out of etcd's data directory, which must be empty for a restore. Nothing is deleted."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Move files aside on a host: the command for that, and where etcd's old data can go."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.guidance.check_result import CheckResult

@@ -1,7 +1,5 @@
 """Asks for the obstacles of an action for a planner or a condition, with the probes that they need."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Formats a plan as lines of text. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

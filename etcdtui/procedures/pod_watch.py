@@ -6,8 +6,6 @@ A host's runtime is asked where possible, because the API may be down, or have t
 ``needs_pod=False``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Rebuild a procedure from its record."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Adds to any plan the outage that the operators may cause while it runs, or right after it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.cluster.operators.pool_updates import find_unpaused_pool, format_pause_command

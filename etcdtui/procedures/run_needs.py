@@ -1,7 +1,5 @@
 """Which hosts and stores a run needs in order to go on, according to its record."""
 
-from __future__ import annotations
-
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.lock import RunNeeds
 from etcdtui.procedures.engine.cluster_changes import list_changed_hosts

@@ -3,8 +3,6 @@
 The step is chosen for the cluster as it is now, so it changes when a host comes back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Refuses to start or resume a procedure while it is unclear which cluster the user means."""
 
-from __future__ import annotations
-
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import ClusterView

@@ -3,8 +3,6 @@
 These functions block.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Enumerations of a running procedure: gates, states, choices and endings."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from etcdtui.guidance.refusals import Refusal

@@ -5,8 +5,6 @@ containers are stopped through the runtime, and such a kubelet is restarted, whi
 containers. Any other kubelet is quicker without a restart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

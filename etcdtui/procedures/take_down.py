@@ -5,8 +5,6 @@ because a member that is between two crashes looks healthy in an ordinary view. 
 take that permission back when it shows a new fault, but never enough to give it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial

@@ -4,8 +4,6 @@ Give every new script such a form here. The user confirms what is shown, so it m
 the user could regret.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Sequence
 from functools import cache

@@ -9,8 +9,6 @@ On the host, a job's record is a directory DIRECTORY/ID with mode 0700. It holds
 users and debug pods share one DIRECTORY.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import socket

@@ -4,8 +4,6 @@ Offsets and digests are those of the plain file, so a transfer can resume with a
 none.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Sequence
 from compression import zstd

@@ -3,8 +3,6 @@
 Unlike the full verification, etcd's check does not decode the entries, and may not notice their order.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Read a member's database on its host, page by page, without stopping the member or copying the file."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

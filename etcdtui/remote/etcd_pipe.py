@@ -5,8 +5,6 @@ the host. Requests are pipelined and answered in order, so a batch takes one rou
 threads.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections import deque

@@ -8,8 +8,6 @@ the exception because the journal must record their commands. etcdctl runs in it
 one, because OpenShift's scripts overwrite the host's copy.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ rebuilt from its message. After a write, an unknown message means that the resul
 nice, which has no effect between cgroups, and so would not protect etcd.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import secrets

@@ -1,7 +1,5 @@
 """Download files from a host."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import time

@@ -4,8 +4,6 @@ While one of our own transfers moves data, polls add ``Link.allowance`` to their
 latency, so that a busy link does not make a member look slow.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import re

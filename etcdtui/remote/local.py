@@ -1,7 +1,5 @@
 """A runner for commands on this machine, for when it is itself a control plane host."""
 
-from __future__ import annotations
-
 import functools
 import subprocess
 import threading

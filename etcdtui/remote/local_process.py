@@ -1,7 +1,5 @@
 """A child process in its own session, with non-blocking pipes. Any thread can kill it."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -8,8 +8,6 @@ removed with the lock. A takeover leaves lock.lost.ID, which keeps the first mac
 existing lock is confirmed or overwritten in place, but has no lock.run, and a finished run leaves no record.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 

@@ -6,8 +6,6 @@ The engine wraps the commands of all steps that change something, including thos
 through ``context.runner``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

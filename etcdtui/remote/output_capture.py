@@ -1,7 +1,5 @@
 """Bounded buffer for a command's output."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Check that a host responds and measure the round-trip time, using the echo of a running ``cat``."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Any thread may close a Runner. Calls in progress then fail with an error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Protocol, runtime_checkable

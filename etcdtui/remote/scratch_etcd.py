@@ -5,8 +5,6 @@ and it cannot reach a cluster. No matter how etcdtui exits, a small process (``c
 this etcd and deletes its directory.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

@@ -1,7 +1,5 @@
 """Upload a file to a host. The upload is resumable, is verified there, and never overwrites a file."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Watchdog timers: callbacks that run unless cancelled in time, all from one thread."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import threading

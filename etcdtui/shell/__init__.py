@@ -7,8 +7,6 @@ Scripts call crictl through ``common/crictl.sh``, because it otherwise gives up 
 tells a runtime that is late from one that is down. On a host, only ``api/curl.sh`` reads a kubeconfig.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Unpack an archive of backups or a compressed snapshot into a private directory, within limits."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 import re

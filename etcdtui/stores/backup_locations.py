@@ -1,7 +1,5 @@
 """The configured backup locations of a cluster other than its hosts, with their retention rules."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager

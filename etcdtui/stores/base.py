@@ -1,7 +1,5 @@
 """The interface of all stores, and verified uploads to them."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable, Collection, Generator, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Finds a cluster's backups in a store: those in its own directory, and those that a job left anywhere."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Compute the SHA-256 of a file during its transfer, and check the digest at the end of a snapshot."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import deque
 from concurrent.futures import Future, ThreadPoolExecutor

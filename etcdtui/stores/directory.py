@@ -1,7 +1,5 @@
 """A store in a directory on another disk or a mounted share."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

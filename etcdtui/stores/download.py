@@ -1,7 +1,5 @@
 """Download an object from a store."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path

@@ -4,8 +4,6 @@ Files are encrypted to recipients (public keys). A restore needs an identity (se
 not need for taking backups and never stores. Encrypting the same file twice gives two different results.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import importlib

@@ -1,7 +1,5 @@
 """An HTTP client for stores, with a custom CA, proxies from the environment, and readable errors."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import importlib

@@ -1,7 +1,5 @@
 """Finds out whether pruning a store only hides its backups, as in a bucket with versions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Notices that a directory's share is not mounted. A backup would then land on this machine's own disk."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

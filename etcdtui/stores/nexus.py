@@ -1,7 +1,5 @@
 """A store in a raw repository of Nexus, or on another server that supports HTTP PUT."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Reads single pages of a snapshot in a store, without downloading it."""
 
-from __future__ import annotations
-
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PageReader, UnreadableDatabase
 from etcdtui.stores.base import BackupStore

@@ -1,7 +1,5 @@
 """Download one file from a host or a store: streamed, hashed in transit, resumable and verified."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Generator
 from contextlib import ExitStack, closing

@@ -1,7 +1,5 @@
 """Finds out whether everybody can read a store, so that no unencrypted backup goes there."""
 
-from __future__ import annotations
-
 import hashlib
 import tempfile
 from contextlib import suppress

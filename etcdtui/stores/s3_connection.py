@@ -3,8 +3,6 @@
 Its options ``verify`` and ``proxies`` would lose SOCKS, and address ranges in NO_PROXY.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from botocore.awsrequest import AWSConnection

@@ -1,7 +1,5 @@
 """Convert the errors of S3 and botocore into etcdtui errors."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any

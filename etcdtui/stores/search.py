@@ -4,8 +4,6 @@ A time stamp is looked up in all local backups, unless a cluster is selected. Hi
 are skipped.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence

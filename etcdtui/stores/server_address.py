@@ -1,7 +1,5 @@
 """Check the configured address and CA of a store's server."""
 
-from __future__ import annotations
-
 import os
 import ssl
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """The app's actions, which commands and keys run. Base classes hold the actions for one subject each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import ClassVar, cast

@@ -1,7 +1,5 @@
 """The application: shows the state of the cluster, opens screens and dispatches messages."""
 
-from __future__ import annotations
-
 import gc
 import sys
 import time

@@ -4,8 +4,6 @@ An executor is not used, because Python waits for its threads on exit, even if t
 connection. The result of a call arrives as one message.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """An app that only asks which cluster to open, so that none is opened by its position in a file."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from etcdtui.errors import EtcdTuiError

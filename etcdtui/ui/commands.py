@@ -1,7 +1,5 @@
 """Commands of the app: one table for keys, command line, palette and help."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Sequence
 from dataclasses import dataclass

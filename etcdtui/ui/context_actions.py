@@ -1,7 +1,5 @@
 """The `:ctx` and `:ssh` commands, which exit the app so that its caller opens another cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The demo app, which is the normal app plus a menu that breaks and heals its lab."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar
 

@@ -1,7 +1,5 @@
 """The page of ``:doctor``, which shows the results of the doctor's checks as they arrive."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Sequence
 from typing import ClassVar

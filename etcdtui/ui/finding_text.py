@@ -1,7 +1,5 @@
 """Findings as paragraphs: the fact, then the next step."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import lru_cache

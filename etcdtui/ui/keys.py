@@ -1,7 +1,5 @@
 """Key bindings of all screens, also used for the footer and help. Command keys are in ``commands.py``."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from textual.binding import Binding

@@ -7,8 +7,6 @@ Keys are delivered one at a time. A plan, or a dialog that asks a question, disc
 before it appeared, so that they cannot confirm something that the user has not seen.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.app import ComposeResult

@@ -1,7 +1,5 @@
 """Which keys are disabled in read-only mode and for saved files, and the messages that say so."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 from etcdtui.errors import NotAllowed

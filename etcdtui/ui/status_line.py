@@ -1,7 +1,5 @@
 """The line above the footer of every page: the verdict, then the running procedure or the members."""
 
-from __future__ import annotations
-
 from etcdtui.model.assessment.headline import describe_missing_checks, format_member_count
 from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.model.findings.codes import FindingCode

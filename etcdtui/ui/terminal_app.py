@@ -1,7 +1,5 @@
 """The theme and the handling of keys, which the dashboard and the stand-alone log view share."""
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import ClassVar

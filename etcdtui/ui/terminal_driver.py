@@ -1,7 +1,5 @@
 """The driver for POSIX terminals. It ends the app when the terminal goes away, with or without a SIGHUP."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

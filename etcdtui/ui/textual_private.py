@@ -1,7 +1,5 @@
 """Every use of Textual's private names, with its reason. They are why Textual's version is pinned."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Any, TextIO

@@ -1,7 +1,5 @@
 """The dark and the light theme. Both are calm, and use colours only where they carry meaning."""
 
-from __future__ import annotations
-
 from textual.theme import Theme
 
 

@@ -1,7 +1,5 @@
 """Run the benchmarks and print the results. The exit code is 0 even if a goal is missed."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -4,8 +4,6 @@ That includes status, managedFields and the zero values that Go writes. Every ap
 addresses and digests, so that a cache cannot make reading them cheaper than in a cluster.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from base64 import b64encode

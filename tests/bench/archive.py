@@ -1,7 +1,5 @@
 """The size of the archive from `.ci/bundle`, and its start against that of this virtual environment."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

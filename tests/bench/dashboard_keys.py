@@ -1,7 +1,5 @@
 """The time from a key to the screen on the dashboard."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

@@ -4,8 +4,6 @@
 separate process, so that it does not share the interpreter lock with the measured program.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The demo's first verdict, and the time that a restore takes to begin in the drill power-cut."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Collection, Iterator

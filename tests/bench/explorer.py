@@ -1,7 +1,5 @@
 """The space explorer: the time from a key to the screen, with 100,000 keys in one namespace of a lab."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

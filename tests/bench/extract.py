@@ -3,8 +3,6 @@
 The snapshot has 1 GiB of applications.
 """
 
-from __future__ import annotations
-
 import statistics
 import subprocess
 import sys

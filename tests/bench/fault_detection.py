@@ -1,7 +1,5 @@
 """Time from a fault until the view and a diagnosis report it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path

@@ -5,8 +5,6 @@ on the measured machine, and needs several times the CPU of etcdtui for that. Wi
 therefore the lab's. The second figure is etcdtui's own cost.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import resource

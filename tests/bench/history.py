@@ -3,8 +3,6 @@
 One real backup and its run are repeated for each earlier night. The snapshots are hard links.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

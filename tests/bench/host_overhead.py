@@ -1,8 +1,6 @@
 """CPU time on the hosts while the dashboard monitors the cluster,
 including logins, all started programs, and what etcd takes to answer."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The idle dashboard's CPU time and memory."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A lab with more members than usual, to measure the cost of monitoring them."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Runs the real program as a user does: precompiled, in a terminal, with its own state directory."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """The log view: its first screen, loading compared with lnav, and keys while it follows a busy log."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """``status --from`` on a large packed must-gather: its memory, and how its CPU time grows."""
 
-from __future__ import annotations
-
 import random
 import tarfile
 from collections.abc import Iterator

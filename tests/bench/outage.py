@@ -1,7 +1,5 @@
 """The outage of a restore on the rig, as a client of the API sees it. Needs root."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator
 

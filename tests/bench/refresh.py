@@ -1,7 +1,5 @@
 """A refresh of a cluster over persistent connections, as in the product, and with etcdctl."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import time

@@ -1,7 +1,5 @@
 """The replacement of a lost host on the rig, beside a script of the documented commands. Needs root."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

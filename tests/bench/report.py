@@ -1,7 +1,5 @@
 """Results of a measurement: one line for each figure, followed by the raw numbers."""
 
-from __future__ import annotations
-
 import os
 import statistics
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The time from the last rollout to the end of a restore, on the simulated cluster with its real delays."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs a measurement on a rig of its own."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Time from the start of the process until a key acts."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

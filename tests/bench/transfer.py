@@ -7,8 +7,6 @@ part of the work uses the same cores. The first figure is from a whole backup in
 from a process that only downloads.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

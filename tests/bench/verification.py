@@ -7,8 +7,6 @@ every byte. ``hashlib.file_digest`` of the same file is shown as the lower limit
 measured in a process that does nothing else.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import http.client

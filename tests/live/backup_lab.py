@@ -1,7 +1,5 @@
 """A monitored lab with backups in all locations, faults, automatic answers, and the command line."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Runs a planned procedure in a separate process, and kills that process with SIGKILL."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Client for a running lab: its API, its hosts, etcdctl."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import subprocess

@@ -1,7 +1,5 @@
 """A lab together with the Cluster that monitors it."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

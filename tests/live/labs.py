@@ -1,7 +1,5 @@
 """Labs for tests: at most one for each core at a time, whatever the number of workers."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import tempfile

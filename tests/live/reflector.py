@@ -1,7 +1,5 @@
 """Watches the API of a lab like client-go's reflector: lists once, then watches from that revision."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

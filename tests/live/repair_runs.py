@@ -1,7 +1,5 @@
 """Runs repairs with automatic answers."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

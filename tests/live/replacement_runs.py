@@ -1,7 +1,5 @@
 """Runs the replacement of a member with automatic answers, and checks the result."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A FIDO security key simulated in software, behind an ssh-agent. It needs no touch."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

@@ -4,8 +4,6 @@
 its kubeconfig.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

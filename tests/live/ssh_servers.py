@@ -1,7 +1,5 @@
 """SSH servers on the loopback for tests of ``remote``: OpenSSH's and one based on paramiko."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

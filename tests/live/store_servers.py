@@ -1,8 +1,6 @@
 """Servers for tests of stores, with their own certificate on free ports: nginx with
 PUT, a simulated Nexus, and moto's S3."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """The user who attends a run, and around whom the events of a case happen."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """What people do to the cluster without etcdtui."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from dataclasses import replace

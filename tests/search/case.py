@@ -1,7 +1,5 @@
 """Everything that decides one run, and its form on the command line."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields
 from enum import StrEnum
 

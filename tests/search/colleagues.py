@@ -1,7 +1,5 @@
 """Colleagues who work on the same cluster, by hand or with an etcdtui of their own."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from etcdtui.errors import EtcdTuiError

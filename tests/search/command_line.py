@@ -1,7 +1,5 @@
 """Run procedures on the simulated cluster while things happen to it, and check that they stay safe."""
 
-from __future__ import annotations
-
 import argparse
 import functools
 import random

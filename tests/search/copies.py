@@ -1,7 +1,5 @@
 """Every copy of etcd's data that really exists, whether or not etcdtui can find it."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass
 from pathlib import Path

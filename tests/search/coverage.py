@@ -1,7 +1,5 @@
 """Which conditions and refusals a batch of runs has reached."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Follows what clients see, and judges each cluster that a restore founds by the writes that it lacks."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from dataclasses import dataclass
 

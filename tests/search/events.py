@@ -1,7 +1,5 @@
 """What can happen during a run. An event gets the world and a host, and may return its cure."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from contextlib import suppress

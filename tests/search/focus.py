@@ -1,7 +1,5 @@
 """The events and traits that bear on the decisions of each procedure, so that its runs meet them often."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from tests.search.case import Trait

@@ -1,7 +1,5 @@
 """Makes cases: from a seed, as a sweep, or by simplifying one that fails."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from itertools import product

@@ -1,7 +1,5 @@
 """Starts from a manual replacement or exchange that somebody has abandoned."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.lab.object_store import MACHINES

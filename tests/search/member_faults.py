@@ -1,7 +1,5 @@
 """The faults of ``tests.sim.faults`` as events, each with the way in which somebody ends it."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.model.diagnosis.causes import Cause

@@ -1,7 +1,5 @@
 """Mistakes of colleagues and losses of files that harm only one step of one procedure."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

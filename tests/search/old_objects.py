@@ -1,7 +1,5 @@
 """Finds the objects that are missing or left over once all members vote."""
 
-from __future__ import annotations
-
 from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS, MACHINES, SECRETS
 from etcdtui.lab.operators.member_machines import list_master_machines

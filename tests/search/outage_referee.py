@@ -12,8 +12,6 @@ What was wrong at planning, such as the host that is being replaced, is no new f
 an update of the nodes, a rollout, or an operator that is slow.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from dataclasses import dataclass
 

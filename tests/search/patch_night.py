@@ -1,7 +1,5 @@
 """Scripts that reboot a node whenever they get a yes: the user's own, and those of colleagues."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """The user who believes each "can go down", and the referee's judgement of that answer."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.procedures.states import StepState

@@ -1,7 +1,5 @@
 """What the user does once the run has stopped: resume, undo or abandon, and follow etcdtui's advice."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext, suppress
 from enum import StrEnum
 

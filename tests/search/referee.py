@@ -5,8 +5,6 @@ forbids it throughout its window. That opens when the previous step ends or a qu
 events of that moment, and at most ``WINDOW_SECONDS`` before the command starts.
 """
 
-from __future__ import annotations
-
 import json
 from bisect import bisect_right
 from pathlib import Path

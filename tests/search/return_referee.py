@@ -1,7 +1,5 @@
 """Judges what a restore does about the hosts that the user has confirmed to be off, and that come back."""
 
-from __future__ import annotations
-
 from tests.search import statements
 from tests.search.properties import Property
 from tests.sim.files import DATA

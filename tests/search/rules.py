@@ -3,8 +3,6 @@
 A rule gets a run, one of its changes and the facts of a moment before it. It returns the harm, or "".
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import StrEnum

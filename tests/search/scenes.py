@@ -5,8 +5,6 @@ The seed still chooses the release, the transport, the details of the start and 
 referee judges the run like any other.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.search.case import SUBJECT, Occurrence, Trait, parse_occurrence

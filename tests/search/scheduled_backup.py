@@ -1,7 +1,5 @@
 """A timer's backup with pruning beside another run, and what must be left of the backups afterwards."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import suppress
 from dataclasses import replace

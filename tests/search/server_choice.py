@@ -1,7 +1,5 @@
 """How the user answers when a plan asks for a bare-metal server."""
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice

@@ -3,8 +3,6 @@
 Metal3 acts long after a request, so this judges its events, and not etcdtui's changes.
 """
 
-from __future__ import annotations
-
 import base64
 
 from etcdtui.lab.object_changes import is_being_deleted

@@ -1,7 +1,5 @@
 """The states from which a procedure is planned. Each function returns a function that makes the request."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from contextlib import contextmanager

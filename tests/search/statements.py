@@ -1,7 +1,5 @@
 """Reads what a run tells the user. No other part of the referee looks at text."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import datetime

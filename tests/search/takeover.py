@@ -1,7 +1,5 @@
 """Lose the laptop at every step of a run. One colleague follows the other advice, and one takes it over."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

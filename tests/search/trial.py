@@ -1,7 +1,5 @@
 """Runs one case from its start until the cluster is healthy again."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 import os

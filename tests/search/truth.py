@@ -1,7 +1,5 @@
 """What is true of the simulated cluster, whatever etcdtui believes."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Kill each kind of run after every step, and refuse to resume it. Its next steps must heal the cluster."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

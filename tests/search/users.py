@@ -1,7 +1,5 @@
 """What the user has when the incident begins: a login, backups, and what etcdtui has saved."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """How a case's cluster and its past differ from the usual one."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Runs many trials from a command line, in one or more processes."""
 
-from __future__ import annotations
-
 import argparse
 import functools
 import gc

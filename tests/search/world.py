@@ -1,7 +1,5 @@
 """A cluster with its etcdtui, the runs that were planned on it, and the timeline of what has happened."""
 
-from __future__ import annotations
-
 import random
 import shutil
 from dataclasses import asdict, replace

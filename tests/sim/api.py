@@ -1,7 +1,5 @@
 """The Kubernetes API: its objects in etcd, the API servers' caches, and the client that etcdtui gets."""
 
-from __future__ import annotations
-
 import re
 from functools import partial
 

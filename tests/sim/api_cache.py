@@ -1,7 +1,5 @@
 """The watch cache of one API server."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from tests.sim.data import EtcdState

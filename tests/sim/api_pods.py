@@ -1,7 +1,5 @@
 """What the probe of a host's API server would find, derived from the cluster's state."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.cluster.platform import Certificate

@@ -3,8 +3,6 @@
 The messages are those of kubectl's ``checkErr``, which does not print the HTTP status.
 """
 
-from __future__ import annotations
-
 import json
 from urllib.parse import parse_qsl, urlsplit
 

@@ -1,7 +1,5 @@
 """The moment of a run at which a step's prechecks have passed, to try them again on altered copies."""
 
-from __future__ import annotations
-
 import copy
 from dataclasses import is_dataclass, replace
 

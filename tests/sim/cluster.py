@@ -1,7 +1,5 @@
 """The whole simulated cluster: its hosts, etcd, the API and the controllers, on one clock."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import json

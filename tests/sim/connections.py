@@ -1,7 +1,5 @@
 """SSH and the API's exec, with their faults. etcdtui's real ``HostTransport`` chooses between the two."""
 
-from __future__ import annotations
-
 from etcdtui import errors
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.command_wrapping import split_sudo_prefix

@@ -1,7 +1,5 @@
 """etcd's containers and their logs, as the probe of a member prints them and the real parser reads them."""
 
-from __future__ import annotations
-
 import json
 
 from etcdtui.lab.metadata import format_timestamp

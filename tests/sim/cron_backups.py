@@ -1,7 +1,5 @@
 """Backups that etcdtui did not take: the two files of cluster-backup.sh, without a manifest."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 

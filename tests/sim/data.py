@@ -1,7 +1,5 @@
 """etcd's data: the replicated state, a member's copy of it, and its form as a database file."""
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Fails a test in which a step writes to the API without having declared the permission."""
 
-from __future__ import annotations
-
 from etcdtui.lab.api.rbac import get_required_permission
 from etcdtui.openshift.permissions import BARE_METAL_PERMISSIONS, WRITE_PERMISSIONS
 from etcdtui.procedures.engine.local_work import Worker

@@ -1,7 +1,5 @@
 """How etcdtui learns a cluster's hosts and members, as in ``monitoring/watch_list.py``."""
 
-from __future__ import annotations
-
 from etcdtui.lab.object_store import NODES
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.monitoring.hosts.discovery import (

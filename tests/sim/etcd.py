@@ -1,7 +1,5 @@
 """etcd on the hosts: how a member starts, which members have quorum, and how their state changes."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The subcommands of etcdctl that etcdtui uses, with their output and errors."""
 
-from __future__ import annotations
-
 import json
 import zlib
 

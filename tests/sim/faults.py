@@ -1,7 +1,5 @@
 """The faults of a member and its host, each with the cause that etcdtui should name."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass, replace

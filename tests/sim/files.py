@@ -1,7 +1,5 @@
 """The files of a host. A directory exists if it was made, or if anything is in it."""
 
-from __future__ import annotations
-
 import copy
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Gives a test its simulated clusters, and ends their threads afterwards."""
 
-from __future__ import annotations
-
 import functools
 import shutil
 from pathlib import Path

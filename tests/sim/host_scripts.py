@@ -1,7 +1,5 @@
 """The effects and output of etcdtui's scripts, as in ``etcdtui/shell``."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import posixpath

@@ -1,7 +1,5 @@
 """A control plane host: its power, its faults, and the kubelet that runs its static pods."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The scripts for a host's background jobs and its lock."""
 
-from __future__ import annotations
-
 import json
 import zlib
 from dataclasses import dataclass

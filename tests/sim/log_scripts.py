@@ -1,7 +1,5 @@
 """The logs of a host: the scripts that list and read them, and what the kubelet serves through the API."""
 
-from __future__ import annotations
-
 from etcdtui import errors
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.remote.command_wrapping import _EXIT_ON_EOF_SCRIPT

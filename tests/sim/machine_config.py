@@ -8,8 +8,6 @@ latter also 4.5), and ``drain_controller.go`` (4.19). The disruption budget is f
 The durations of a drain and a reboot are invented.
 """
 
-from __future__ import annotations
-
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_changes import get_name, read_field
 from etcdtui.lab.object_store import NODES, PODS, POOLS

@@ -1,7 +1,5 @@
 """The lab's Machine API and Metal3 on this cluster, with delays of minutes."""
 
-from __future__ import annotations
-
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.lab.operators.machine_api import SimulatedMachineApi

@@ -5,8 +5,6 @@ backups are listed by the real watchers. The other sources are read when the vie
 due, so a value is as old as it may be in the real program.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The names and addresses of a simulated cluster. Every node's name contains masternode and its number."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

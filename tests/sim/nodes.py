@@ -1,7 +1,5 @@
 """How kubelets join the cluster and report their Nodes and pods, and what happens when they fall silent."""
 
-from __future__ import annotations
-
 import base64
 import functools
 import ipaddress

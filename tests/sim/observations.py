@@ -1,7 +1,5 @@
 """What etcdtui's probes would find out about the hosts and members, derived from the cluster's state."""
 
-from __future__ import annotations
-
 import math
 import posixpath
 from dataclasses import replace

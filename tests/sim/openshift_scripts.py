@@ -1,7 +1,5 @@
 """The effects and output of OpenShift's scripts, as in ``etcdtui/lab/files``."""
 
-from __future__ import annotations
-
 import functools
 import gzip
 import io

@@ -1,7 +1,5 @@
 """The lab's simulated operators on this cluster, with the delays of the real ones."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Records when a cluster loses quorum or its API."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

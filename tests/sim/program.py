@@ -1,7 +1,5 @@
 """One process of etcdtui on a simulated cluster, with the real planners, engine and journal."""
 
-from __future__ import annotations
-
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.finished import Finished

@@ -1,7 +1,5 @@
 """The scripts for the records of finished runs."""
 
-from __future__ import annotations
-
 from etcdtui.shell import load_script
 from tests.sim.files import File
 

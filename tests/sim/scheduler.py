@@ -1,7 +1,5 @@
 """Virtual time. Threads are greenlets that run one at a time, in an order that the seed decides."""
 
-from __future__ import annotations
-
 import copy
 import heapq
 import itertools

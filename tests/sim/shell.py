@@ -4,8 +4,6 @@ etcdtui's own scripts are imitated, not run: ``host_scripts`` has their effects,
 check the scripts themselves.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 

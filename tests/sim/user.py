@@ -1,7 +1,5 @@
 """The person at the dashboard, who answers the questions of a run."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.procedures.engine.events import Output, Progress, StepChanged, UserAnswer

@@ -3,8 +3,6 @@
 ``earlier`` is a view of an earlier state, from which outdated sources have their last answers.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod

@@ -1,7 +1,5 @@
 """The sources that can be withheld from one process of etcdtui, and the ways in which that happens."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from enum import StrEnum

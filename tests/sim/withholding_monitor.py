@@ -4,8 +4,6 @@ Unlike ``Monitor``, it knows nothing until its sources have answered, so that a 
 The real ``HostTransport`` and ``ApiReadings`` get the silence and the errors.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from functools import partial

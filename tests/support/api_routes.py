@@ -1,7 +1,5 @@
 """Routers for tests of the API's watcher."""
 
-from __future__ import annotations
-
 import time
 
 from etcdtui.monitoring.api_router import ApiRouter, Login

@@ -1,7 +1,5 @@
 """Keep boto away from this machine's credentials and from instance metadata."""
 
-from __future__ import annotations
-
 import os
 
 

@@ -1,7 +1,5 @@
 """Packs the pages of a bbolt database as etcd writes them: without a free list."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 

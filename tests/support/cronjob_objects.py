@@ -1,7 +1,5 @@
 """The Kubernetes objects that ``etcdtui init --cronjob`` prints."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import yaml

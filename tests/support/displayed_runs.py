@@ -1,7 +1,5 @@
 """Builds a run as the screen holds it, without a terminal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcdtui.procedures.engine.events import Event

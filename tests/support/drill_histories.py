@@ -1,7 +1,5 @@
 """The sources of each drill's history, as ``tests.tools.play_drills`` has stored them."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -4,8 +4,6 @@ A busy machine is a slow cluster, and etcdtui rightly says so. These tests there
 slowness, unless they are marked ``slowness``. The program itself has no such setting.
 """
 
-from __future__ import annotations
-
 import functools
 import importlib
 import os

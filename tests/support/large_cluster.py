@@ -1,7 +1,5 @@
 """Fills a real API server with as many Nodes and certificate requests as a large cluster has."""
 
-from __future__ import annotations
-
 import base64
 import json
 import random

@@ -4,8 +4,6 @@ The engine, the watchers and the screen survive their own defects. Without this 
 failed assertion in a listener, or a fake's "unexpected command".
 """
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """A small must-gather of a healthy cluster, in the layout that oc writes. Tests change it before saving."""
 
-from __future__ import annotations
-
 import io
 import json
 import tarfile

@@ -4,8 +4,6 @@ A part does not repeat the tests of CI, except that a property test gets more ex
 test that it selects, so a skipped test fails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path

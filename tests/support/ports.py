@@ -1,7 +1,5 @@
 """Ports for servers that bind them later, and for connections that must be refused."""
 
-from __future__ import annotations
-
 from etcdtui.lab.paths import find_free_ports
 
 

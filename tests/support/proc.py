@@ -3,8 +3,6 @@
 ``Path.glob`` cannot be used for this: it raises if a process exits during the listing.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A PATH that lacks a program of this machine."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Whoever names a file or a directory still gets all of its quick tests. Property 
 repeats them anyway, and each worker would first spend seconds on Hypothesis's table of characters.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

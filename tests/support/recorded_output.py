@@ -1,7 +1,5 @@
 """Recorded output of real programs, and hostile strings that must not cause errors."""
 
-from __future__ import annotations
-
 import base64
 import json
 from dataclasses import dataclass

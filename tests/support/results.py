@@ -1,7 +1,5 @@
 """Records what became of each test, so that a later run of pytest can leave it out. See `.ci/run`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

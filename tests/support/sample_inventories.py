@@ -1,7 +1,5 @@
 """Key inventories for tests, counted by the same code that reads a snapshot."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Finds the programs that a shell script runs. It knows only the syntax that our scripts use."""
 
-from __future__ import annotations
-
 import re
 
 _BUILTINS = (

@@ -1,7 +1,5 @@
 """A backup of the namespace "shop", and a fake API that stores the objects created in it."""
 
-from __future__ import annotations
-
 import base64
 from copy import deepcopy
 from itertools import count

@@ -1,7 +1,5 @@
 """Runs a program in a pseudo-terminal, and measures when it prints a text or responds to a key."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

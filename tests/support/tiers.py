@@ -6,8 +6,6 @@ A property test runs again in each later tier, with more examples. ``quick_selec
 tier when pytest is given no path.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Container, Iterable

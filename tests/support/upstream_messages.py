@@ -3,8 +3,6 @@
 Source: etcd 3.4 to 3.6, and cluster-etcd-operator 4.5 to 4.22. Each maps to words of its right explanation.
 """
 
-from __future__ import annotations
-
 _INVALID_REQUESTS = """
     key is not provided; value is provided; lease is provided; too many operations in txn request
     duplicate key given in txn request; invalid client api version; invalid sort option; lease already exists

@@ -6,8 +6,6 @@ A truth test of an unknown fact raises an error, and a comparison with None take
 plugin hook for either, so this reads the types that it has inferred.
 """
 
-from __future__ import annotations
-
 import gc
 import shutil
 import sys

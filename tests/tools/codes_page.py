@@ -1,7 +1,5 @@
 """Writes the manual's page of codes from their tables: ``python -m tests.tools.codes_page``."""
 
-from __future__ import annotations
-
 import textwrap
 
 from etcdtui.advice_text import punctuate

@@ -7,8 +7,6 @@ the number, the JSON name, ``omitempty`` and the pointer of a field together. Na
 the others add what it lacks, also fields that were removed.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -4,8 +4,6 @@ The tool runs the UI tests that call ``assert_frame``. In place of each comparis
 three sizes in both themes. The contact sheets are SVG files, or PNG files if ``rsvg-convert`` is installed.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import inspect

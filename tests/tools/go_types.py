@@ -3,8 +3,6 @@
 The layouts are those of Go's ``internal/abi/type.go``, for 64 bits and little endian.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass

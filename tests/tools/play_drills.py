@@ -4,8 +4,6 @@ It presses the keys of a user who accepts every proposal. The screens are writte
 sources of each history to ``tests/data/drills``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

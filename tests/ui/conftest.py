@@ -1,7 +1,5 @@
 """Makes the user interface tests independent of the environment and of the speed of the machine."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

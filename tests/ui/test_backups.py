@@ -1,7 +1,5 @@
 """Browsing backups: the pane, the details of a backup, comparisons, and the search for an object."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`:ctx` ends the app only for a cluster that can be opened, and never during a procedure."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.errors import ConfigError

@@ -1,7 +1,5 @@
 """A bug in the program gives a short message instead of a traceback, which would show local variables."""
 
-from __future__ import annotations
-
 import socket
 import sys
 

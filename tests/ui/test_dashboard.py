@@ -1,7 +1,5 @@
 """The detail pane and the footer follow the cursor, and every pane responds to the mouse."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The database charts keep their width, and are accurate at both extremes."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.model.cluster.storage.database_growth import SECONDS_PER_DAY, DatabaseGrowth

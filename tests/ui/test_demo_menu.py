@@ -1,7 +1,5 @@
 """The demo's fault menu on the screen."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

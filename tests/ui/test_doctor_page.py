@@ -1,7 +1,5 @@
 """The page of :doctor."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The first verdict is drawn without delay, and work that it does not need comes after it."""
 
-from __future__ import annotations
-
 import argparse
 import gc
 from dataclasses import replace

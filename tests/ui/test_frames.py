@@ -1,7 +1,5 @@
 """Compares the screen in each situation with its stored frame."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

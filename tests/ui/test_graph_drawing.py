@@ -1,7 +1,5 @@
 """Properties of one graph: its axes fit the data, its labels stay apart, and every line is visible."""
 
-from __future__ import annotations
-
 import random
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The graphs: what they show, where they appear, and their keys."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

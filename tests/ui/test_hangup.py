@@ -1,7 +1,5 @@
 """The dashboard ends when its terminal goes away."""
 
-from __future__ import annotations
-
 import os
 import pty
 import select

@@ -1,7 +1,5 @@
 """Every key does what the help describes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

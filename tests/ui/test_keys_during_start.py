@@ -1,7 +1,5 @@
 """Keys that are pressed before the app is loaded."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import sys

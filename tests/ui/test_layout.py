@@ -1,7 +1,5 @@
 """The panes fill the screen, and a larger terminal never shows fewer panes or columns."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import combinations
 

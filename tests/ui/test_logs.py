@@ -1,7 +1,5 @@
 """The log view in the dashboard, and on its own."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The manual on the screen: pages open, links work, and every key and command that they name exists."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Marking a member removes nothing. It shows, live, whether the member can be removed safely."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The page of a member: the diagnosis first, then the probe results as they arrive, then the details."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Findings and advice name only keys and commands that exist."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Callable, Iterator

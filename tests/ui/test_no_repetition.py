@@ -1,7 +1,5 @@
 """The screen says each thing once, and gives its space to what is wrong now."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

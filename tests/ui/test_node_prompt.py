@@ -1,7 +1,5 @@
 """If the API is down and no host is known, the dashboard asks for a node to reach over SSH."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

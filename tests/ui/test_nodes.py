@@ -1,7 +1,5 @@
 """Nodes without a member, and the commands that take a node's name."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest

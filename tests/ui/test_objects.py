@@ -1,7 +1,5 @@
 """Objects of a backup: their YAML, their difference, and the keys that plan their recovery."""
 
-from __future__ import annotations
-
 import threading
 from base64 import b64encode
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """What all pages share: the verdict, the running procedure, the global keys, and the way to the next step."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Pages above the dashboard come to the front, and never show old numbers as current."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The plans of real procedures on the smallest screen, with everything needed for the decision."""
 
-from __future__ import annotations
-
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MemberProbeResult, Port

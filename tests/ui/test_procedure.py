@@ -1,7 +1,5 @@
 """The procedure screen: gates, choices, leaving and cancelling. The test plays the part of the engine."""
 
-from __future__ import annotations
-
 import re
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace

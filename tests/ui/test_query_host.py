@@ -1,7 +1,5 @@
 """The screen shows which host queries etcd, and how. The run time of etcdctl is not shown as latency."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Which events a short list keeps, and when the verdict on the logs is shown."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from unittest.mock import Mock
 

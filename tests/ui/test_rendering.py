@@ -1,7 +1,5 @@
 """Pure parts of the screen: wrapping, fitting, arranging, sparklines, ASCII."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from enum import Enum
 

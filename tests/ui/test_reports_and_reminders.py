@@ -2,8 +2,6 @@
 runs.
 """
 
-from __future__ import annotations
-
 import stat
 import threading
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The screen stays responsive with hanging sources, floods of updates and thousands of rows."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The pages of a restore (survey, advice, backup, host and plan), and undoing a restore."""
 
-from __future__ import annotations
-
 import stat
 import threading
 from contextlib import AbstractAsyncContextManager

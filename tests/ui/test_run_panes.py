@@ -1,7 +1,5 @@
 """What a running procedure shows, and the plan that confirms its only command."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """The dashboard on a must-gather."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.monitoring.saved.loading import load_saved_cluster

@@ -1,7 +1,5 @@
 """The form that asks for a bare-metal server."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Long names and the demo's paths are short in prose, and whole wherever they are typed or confirmed."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The explorer that shows what fills the database."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Stale data is dimmed and shows its age."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

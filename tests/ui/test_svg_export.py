@@ -1,7 +1,5 @@
 """The export of the README's pictures puts every character in its cell."""
 
-from __future__ import annotations
-
 from xml.etree import ElementTree
 
 from screenshots.cell_shapes import CELL_HEIGHT, CELL_WIDTH, draw_shape

@@ -1,7 +1,5 @@
 """What stays readable, and what can be answered, when the terminal has another size or shows a notice."""
 
-from __future__ import annotations
-
 import pytest
 from textual import events
 

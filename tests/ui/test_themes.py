@@ -1,7 +1,5 @@
 """The two themes: their contrast, switching, and remembering the choice."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from itertools import combinations

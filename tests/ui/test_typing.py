@@ -1,7 +1,5 @@
 """Keys that come early, late or twice, and text that is pasted."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

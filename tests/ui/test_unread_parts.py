@@ -1,7 +1,5 @@
 """A pane says "none" only about what was read."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The type check rejects the misuse of ``Unknown``."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The program uses only characters that common monospace fonts have."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

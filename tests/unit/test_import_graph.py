@@ -1,7 +1,5 @@
 """The packages respect their layers, and every import is declared."""
 
-from __future__ import annotations
-
 import re
 import sys
 import tomllib

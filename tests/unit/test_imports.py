@@ -1,7 +1,5 @@
 """The lock file and the list of layers are complete, and nothing heavy is imported early."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tomllib

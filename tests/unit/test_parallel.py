@@ -1,7 +1,5 @@
 """Parallel calls end as a value, a failure or a timeout, and a defect never reads as a missing response."""
 
-from __future__ import annotations
-
 import errno
 import socket
 import threading

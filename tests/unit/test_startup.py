@@ -1,7 +1,5 @@
 """Heavy libraries are loaded late, and an early Ctrl-C prints nothing."""
 
-from __future__ import annotations
-
 import pickle
 import signal
 import subprocess

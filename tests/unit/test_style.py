@@ -1,7 +1,5 @@
 """Rules for the messages in the source code. They share one file, so that the package is parsed once."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import defaultdict

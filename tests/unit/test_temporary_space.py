@@ -1,7 +1,5 @@
 """The choice of a directory for temporary files on this machine."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

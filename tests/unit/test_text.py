@@ -1,7 +1,5 @@
 """Formatting of numbers, and sanitizing of untrusted text."""
 
-from __future__ import annotations
-
 import unicodedata
 
 import pytest

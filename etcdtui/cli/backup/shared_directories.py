@@ -1,7 +1,5 @@
 """Decides, without connecting, which backups in a cluster's former directories belong to that cluster."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

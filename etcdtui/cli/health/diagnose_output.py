@@ -1,7 +1,5 @@
 """The result of the diagnose command: the assessment of the selected nodes, as text or JSON."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ Each cluster gets a process, so that its answer is that of ``status``. In thread
 one interpreter lock and look slow, and their advice would share one hint style, which names the cluster.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import logging

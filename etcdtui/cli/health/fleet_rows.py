@@ -1,7 +1,5 @@
 """Sums up each cluster in one row of ``status --all``, as text and as JSON."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """Formats the cluster's next steps for status and diagnose. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 

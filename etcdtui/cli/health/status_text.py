@@ -1,7 +1,5 @@
 """Formats a cluster view as text or JSON for the status command. Pure."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The JSON form of log lines, notices and the summary."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Prints log lines and their summary, as text or JSON. Notices go to standard error, except in JSON."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -1,7 +1,5 @@
 """The summary of the logs as text: episodes, warnings, routine work, and last the harmless warnings."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

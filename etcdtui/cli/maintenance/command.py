@@ -1,7 +1,5 @@
 """The options of the maintenance command."""
 
-from __future__ import annotations
-
 import argparse
 import math
 

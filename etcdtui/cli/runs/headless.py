@@ -9,8 +9,6 @@ Procedures that need a user's decisions, such as a restore or a member replaceme
 jobs and checks continue, but the first question or failure ends the run, even with ``--yes``.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import signal

@@ -4,8 +4,6 @@ A terminal gets one short line per step, plus a line for the current step that i
 ``--verbose`` get every message. Warnings, failures and gates are always printed.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from typing import TextIO

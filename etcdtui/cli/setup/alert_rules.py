@@ -1,7 +1,5 @@
 """Prometheus's alert rules for a nightly backup. Pure."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

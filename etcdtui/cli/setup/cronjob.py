@@ -1,7 +1,5 @@
 """The Kubernetes objects of a nightly backup that runs in the cluster, with its alert rule."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from importlib.resources import files
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Finds the entry of the selected cluster. Without one, opens the cluster and adds its entry."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

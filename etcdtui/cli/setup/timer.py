@@ -1,7 +1,5 @@
 """The shell script that installs a nightly backup as a systemd timer, with its alert rules."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import re

@@ -1,7 +1,5 @@
 """Formats YAML that people will read and edit. Pure."""
 
-from __future__ import annotations
-
 import sys
 
 import yaml

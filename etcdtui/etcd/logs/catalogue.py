@@ -3,8 +3,6 @@
 They are taken from etcd 3.4 to 3.6, and from the start-up program that OpenShift runs before it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace

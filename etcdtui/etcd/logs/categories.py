@@ -1,7 +1,5 @@
 """The rows of a log's summary. Their codes appear in JSON output, and ``catalogue`` has their messages."""
 
-from __future__ import annotations
-
 from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.clock_skew import CLOCK_DRIFT_CODE
 from etcdtui.model.logs.entries import WarningCategory

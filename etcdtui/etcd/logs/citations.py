@@ -1,7 +1,5 @@
 """Finds the entries that a diagnosis relies on."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Classifies a message for the log view: its level, its category, and the event that it announces."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from functools import lru_cache

@@ -5,8 +5,6 @@ own files, and a race once it runs. So the stack and the log before it give the 
 says what kind of failure it was.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Describes an entry for people: its message, the key that it is about, and its other fields."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """Names the faults that a saved log states, for when no member can be diagnosed."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 

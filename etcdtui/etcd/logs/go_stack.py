@@ -1,7 +1,5 @@
 """Reads the stacks that Go prints in a panic, and those that zap attaches to a line."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The series and elections that etcd's log lines record, for the graphs."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

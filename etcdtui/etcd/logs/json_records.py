@@ -1,7 +1,5 @@
 """Turns the JSON that jq or journalctl made of a log back into one line for each entry."""
 
-from __future__ import annotations
-
 import json
 import re
 from datetime import UTC, datetime

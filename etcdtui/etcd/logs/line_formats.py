@@ -1,7 +1,5 @@
 """Splits a line into time, level and message, for each format that etcd, the kubelet and CRI-O write."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 Only what sorting, folding and counting need is parsed here. ``entry_text`` parses the rest for visible rows.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Prepares text from a log for quoting as evidence. The log viewer shows lines as they are."""
 
-from __future__ import annotations
-
 from etcdtui.etcd.logs.line_formats import COLOUR_PATTERN, extract_message
 from etcdtui.redaction import redact_text
 from etcdtui.text import sanitize

@@ -1,7 +1,5 @@
 """Condenses the timeline of a cluster's logs into a verdict and a short list of events."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Finds what happened in a cluster's etcd logs: the routine events, and the episodes of harm."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

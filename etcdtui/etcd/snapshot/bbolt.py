@@ -9,8 +9,6 @@ instead of mmap: a mapped file that shrinks kills the process, and mapped pages 
 data only ever raises ``DamagedDatabase``, and disk errors raise ``UnreadableDatabase``.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import struct

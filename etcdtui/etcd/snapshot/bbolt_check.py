@@ -5,8 +5,6 @@ numbers, ascending keys within and between pages, elements inside their pages, n
 needs one byte of memory for each page.
 """
 
-from __future__ import annotations
-
 import sys
 from array import array
 from collections.abc import Callable, Mapping

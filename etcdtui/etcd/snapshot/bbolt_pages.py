@@ -5,8 +5,6 @@ position and key size, 4 bytes each, and the child's page number in 8. Positions
 Keys and values follow the elements without gaps.
 """
 
-from __future__ import annotations
-
 import struct
 import sys
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Sorts millions of keys in little memory, without a temporary file. No I/O."""
 
-from __future__ import annotations
-
 import heapq
 import marshal
 import zlib

@@ -5,8 +5,6 @@ with ``/kubernetes.io/`` or ``/openshift.io/``), followed by the group (if it ha
 any) and name.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path

@@ -5,8 +5,6 @@ walked in parallel, and only entries that are missing from one of them are kept.
 means all entries, so their number is limited by ``MAX_DIFFERING_KEYS``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Final

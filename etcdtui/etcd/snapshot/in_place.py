@@ -1,7 +1,5 @@
 """Reads what a snapshot says about itself from a few pages, wherever it is. This verifies nothing."""
 
-from __future__ import annotations
-
 from etcdtui.etcd.snapshot.bbolt import PageReader
 from etcdtui.etcd.snapshot.position import read_members, read_position
 from etcdtui.model.backups.copy_readings import SnapshotContents

@@ -6,8 +6,6 @@ The other keys are summed up, so their growth may be unknown. Comparing two data
 about 340 MB of memory.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator

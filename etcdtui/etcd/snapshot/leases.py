@@ -4,8 +4,6 @@ The file's own time says nothing, because etcd writes to it at every start and s
 encrypted. Source of the field numbers: coordination/v1 and runtime in Kubernetes' generated.proto.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import datetime
 

@@ -4,8 +4,6 @@ Source: etcd's mvcc/buckets, etcdserver/api/membership and schema. Values are bi
 of 8 bytes, JSON, text or protobuf.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """Recognises files that are no damaged backup, but something else. They get no verdict."""
 
-from __future__ import annotations
-
 import re
 
 from etcdtui.etcd.snapshot.bbolt import HEADER_BYTES, MAGIC, PagedFile, UnreadableDatabase

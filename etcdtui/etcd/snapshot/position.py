@@ -4,8 +4,6 @@ Only the path to the last revision and the small buckets are read, so this works
 It verifies nothing; for that see ``verify``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain, islice
 

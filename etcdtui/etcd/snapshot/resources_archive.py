@@ -6,8 +6,6 @@ pods from their manifests, for example ``kube-apiserver-pod.yaml``. The archive 
 gzip's checksum; nothing is unpacked to disk.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import posixpath

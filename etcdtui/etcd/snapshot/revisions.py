@@ -13,8 +13,6 @@ User keys are identified by Python's 64-bit hash, which keeps the set small: amo
 has a probability of 3e-8. If there are too many keys for one set, they are counted in shards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from itertools import repeat
 from operator import itemgetter, le, sub

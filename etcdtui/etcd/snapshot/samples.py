@@ -1,7 +1,5 @@
 """Sample keys of a snapshot with all values that etcd must return after a restore."""
 
-from __future__ import annotations
-
 import hashlib
 import heapq
 import zlib

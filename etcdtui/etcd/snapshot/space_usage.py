@@ -5,8 +5,6 @@ entries than ``MAX_ENTRIES_PER_PASS`` is measured in shards of its keys, with on
 memory stays bounded.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Finds an entry of the bucket ``key`` by its revision, and parses its KeyValue."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from typing import Final

@@ -9,8 +9,6 @@ A copy of a database file has no digest, so its result is unknown, whereas a sna
 fails. In doubt, a file named *.db or snapshot* counts as a snapshot.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Admission checks for pods: the client's permissions, and the pod security level of the namespace."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The audit log of the lab's API server. Each request is a line of JSON with the real server's fields."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

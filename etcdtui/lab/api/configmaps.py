@@ -4,8 +4,6 @@ The samples in the shop's namespaces are decoded. Other values may be any bytes,
 from the key, the revision of its last change, and a digest of the value, which makes changes visible.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

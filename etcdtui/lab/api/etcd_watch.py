@@ -1,7 +1,5 @@
 """Watches etcd for changes since a revision, through the JSON gateway of one member."""
 
-from __future__ import annotations
-
 import base64
 import json
 import socket

@@ -1,7 +1,5 @@
 """Implements ``pods/exec``: runs a command in a container and carries its streams over WebSocket channels."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Finds the container for ``pods/exec`` and ``pods/log``, and checks whether it still runs."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The login in the lab's kubeconfig. Like a token from ``oc login``, a renewed one is stored in etcd."""
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Machine config pools with their status, which is computed from their nodes."""
 
-from __future__ import annotations
-
 from etcdtui.lab.api import objects
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.metadata import Document, build_condition

@@ -1,7 +1,5 @@
 """Kubernetes objects of the lab, built on request from the state of its processes."""
 
-from __future__ import annotations
-
 import uuid
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Simulated OVN-Kubernetes pods: one on every node, and two control plane pods. Deleted pods are replaced."""
 
-from __future__ import annotations
-
 import secrets
 import threading
 

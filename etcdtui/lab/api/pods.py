@@ -1,7 +1,5 @@
 """Pods of openshift-etcd, built on request from the state of the kubelets."""
 
-from __future__ import annotations
-
 from etcdtui.lab import paths
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.hosts.fleet import LabHost

@@ -4,8 +4,6 @@ Besides the administrator, there are the accounts in ``api/accounts.json``. That
 ``user`` and the ``rules`` of its roles. Rules that come from a Role have a ``namespace``.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

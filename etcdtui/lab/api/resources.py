@@ -1,7 +1,5 @@
 """Resources of the lab's API, with their permitted operations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """Kubernetes' validation rules for the fields that the samples have. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

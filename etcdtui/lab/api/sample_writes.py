@@ -1,7 +1,5 @@
 """The writes of a recovery: creating samples in the shop's namespaces, and patching their ownership."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Serves the sample objects in the lab's etcd, so that they can be compared with a backup and recovered."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Label and field selectors of list requests, and their pages."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

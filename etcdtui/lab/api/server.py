@@ -1,7 +1,5 @@
 """The lab's Kubernetes API: HTTPS with bearer tokens, and the objects that etcdtui reads and writes."""
 
-from __future__ import annotations
-
 import contextlib
 import http.server
 import json

@@ -4,8 +4,6 @@ It behaves like kube-apiserver's (staging/src/k8s.io/apiserver/pkg/storage/cache
 list fails as expired. A watch from a future revision is accepted, waits, and only gets later changes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

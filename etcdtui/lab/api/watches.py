@@ -1,7 +1,5 @@
 """Lists and watches of objects in etcd, with the semantics of resourceVersion."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

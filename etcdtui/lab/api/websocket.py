@@ -1,7 +1,5 @@
 """Server side of WebSockets: the handshake, and messages over a non-blocking connection."""
 
-from __future__ import annotations
-
 import contextlib
 import select
 import ssl

@@ -1,7 +1,5 @@
 """Writes to the lab's API, with the real server's rules for versions, conflicts, finalizers and dry runs."""
 
-from __future__ import annotations
-
 import copy
 import secrets
 from functools import partial

@@ -1,7 +1,5 @@
 """Loads all lab actions and runs them."""
 
-from __future__ import annotations
-
 import time
 
 from etcdtui.errors import NotAllowed

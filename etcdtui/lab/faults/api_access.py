@@ -1,7 +1,5 @@
 """Faults that restrict access to the API: logins, permissions, pod security and connections."""
 
-from __future__ import annotations
-
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.action_registry import ActionTarget, register_action
 from etcdtui.lab.api.admission import NAMESPACES

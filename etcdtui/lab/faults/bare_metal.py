@@ -1,7 +1,5 @@
 """The bare-metal platform of a lab: its installation, its servers, and their faults."""
 
-from __future__ import annotations
-
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.action_registry import ActionTarget, register_action
 from etcdtui.lab.operators.lab_machines import parse_node_number

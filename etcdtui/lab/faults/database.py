@@ -1,7 +1,5 @@
 """Faults that concern the size of etcd's database: fragmentation and an exhausted quota."""
 
-from __future__ import annotations
-
 import os
 import time
 

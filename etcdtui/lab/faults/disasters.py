@@ -1,7 +1,5 @@
 """Severe faults and their repairs: powered-off or destroyed hosts, damaged data, and wrong clocks."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import time

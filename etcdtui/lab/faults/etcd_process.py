@@ -1,7 +1,5 @@
 """Faults of the etcd process and its startup: stopped, frozen, slow, hung, or missing its manifest."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -1,7 +1,5 @@
 """Undoes whichever faults from the demo's menu are active."""
 
-from __future__ import annotations
-
 import time
 
 from etcdtui.errors import NotAllowed

@@ -1,7 +1,5 @@
 """etcd's separate HTTP port, which the update to OpenShift 4.23 introduces host by host."""
 
-from __future__ import annotations
-
 from etcdtui.lab import host_files, paths, yaml_file
 from etcdtui.lab.action_registry import ActionTarget, register_action
 from etcdtui.lab.hosts.fleet import LabHost

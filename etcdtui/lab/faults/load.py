@@ -1,7 +1,5 @@
 """Clients that overload etcd."""
 
-from __future__ import annotations
-
 from etcdtui.lab.action_registry import ActionTarget, register_action
 from etcdtui.lab.hosts.fleet import LabHost
 from etcdtui.lab.runaway import NAMESPACE, RunawayController

@@ -1,7 +1,5 @@
 """Minor faults of running hosts and the API server, with their repairs: SSH, certificates, disks and sudo."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Changes to how the API shows nodes: cordons, config rollouts, and other control plane topologies."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Callable
 

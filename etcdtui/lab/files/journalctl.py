@@ -1,7 +1,5 @@
 """Simulates journalctl for a host whose journal has only the entries of the kubelet's unit."""
 
-from __future__ import annotations
-
 import getopt
 import os
 import re

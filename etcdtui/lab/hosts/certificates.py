@@ -1,7 +1,5 @@
 """A certificate authority and its certificates. They use elliptic curve keys, which are fast to create."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import ipaddress

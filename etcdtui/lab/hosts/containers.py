@@ -1,7 +1,5 @@
 """The environment of a command in a container: its mounted paths, variables and programs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Locks etcd's database as a leftover process would, so that a starting etcd has to wait."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 from pathlib import Path

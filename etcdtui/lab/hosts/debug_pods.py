@@ -4,8 +4,6 @@ A host's ``/`` is a local directory, so ``chroot /host`` is simulated. The comma
 environment of a root login, with control plane paths replaced by local ones.
 """
 
-from __future__ import annotations
-
 import secrets
 import signal
 import subprocess

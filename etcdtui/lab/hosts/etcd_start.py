@@ -5,8 +5,6 @@ the ports stay in use. And a member that is missing from the list keeps querying
 exits after ten attempts and is restarted.
 """
 
-from __future__ import annotations
-
 DISCOVERY_DONE_MESSAGE = "Waiting for ports"
 # A template for str.format. The discovery is skipped when a new cluster starts, but not after a restart.
 # OpenShift's pod never founds a cluster, so this one does not once ``paths.FOUNDED_MARKER`` exists.

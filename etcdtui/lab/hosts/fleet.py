@@ -1,7 +1,5 @@
 """Creates, powers, destroys and rebuilds the hosts of a lab, independently of the cluster's state."""
 
-from __future__ import annotations
-
 import enum
 import math
 import shutil

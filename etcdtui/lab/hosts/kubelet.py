@@ -6,8 +6,6 @@ Like the real kubelet, it stops no pod until it has reached the API once since i
 another pod under a name that it has used since then.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import secrets

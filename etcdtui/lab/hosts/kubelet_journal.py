@@ -1,7 +1,5 @@
 """The journal of a simulated kubelet, which the lab's journalctl reads."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import secrets

@@ -1,7 +1,5 @@
 """The static pods of a control plane host, and the variables that they share with its scripts."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

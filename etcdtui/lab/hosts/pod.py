@@ -1,7 +1,5 @@
 """Parses static pod manifests for the simulated kubelet."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The ports of a powered-off host, which neither accept nor refuse connections."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Iterable

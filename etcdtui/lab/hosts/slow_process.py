@@ -1,7 +1,5 @@
 """Slows down a member without taking it out of the cluster, by pausing it or by delaying its flushes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

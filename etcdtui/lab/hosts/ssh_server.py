@@ -4,8 +4,6 @@ It supports public keys and any number of commands, each with real pipes and an 
 commands keep running when their connection closes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The SSH server of each host: OpenSSH if it is installed, otherwise the built-in one."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

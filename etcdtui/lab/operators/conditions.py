@@ -1,7 +1,5 @@
 """Conditions of the simulated operators, with the messages of the real ones."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime

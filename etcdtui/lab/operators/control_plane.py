@@ -1,7 +1,5 @@
 """Runs the operators of etcd and the three other static pods in a lab."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

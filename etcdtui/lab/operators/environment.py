@@ -3,8 +3,6 @@
 The lab implements them, and so do the tests that use real Kubernetes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol

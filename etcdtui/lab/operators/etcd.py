@@ -12,8 +12,6 @@ Each module that it uses names the source of its rules. These were observed on t
 - After an API outage, the operator does nothing and its old status stays until it has its Lease again.
 """
 
-from __future__ import annotations
-
 import base64
 import time
 from collections.abc import Callable, Collection, Sequence

@@ -1,7 +1,5 @@
 """Runs the simulated Machine API on the hosts of a lab."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import secrets

@@ -1,7 +1,5 @@
 """The static pods on the lab's hosts, as their simulated operators see and install them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 Source: library-go, ``LeaderElectionDefaulting``, as in cluster-etcd-operator's release-5.0.
 """
 
-from __future__ import annotations
-
 import datetime
 
 from etcdtui.lab.object_store import LEASES

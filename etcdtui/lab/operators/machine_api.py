@@ -1,7 +1,5 @@
 """Puts the Machine controller together with its providers, and with the controllers around it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.lab.object_changes import ChangeableStore

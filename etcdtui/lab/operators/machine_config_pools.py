@@ -4,8 +4,6 @@ Source: machine-config-operator, ``pkg/controller/node/status.go``, release-4.12
 Updating while one of its nodes is cordoned or not Ready, even if all have their configuration.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Sequence
 

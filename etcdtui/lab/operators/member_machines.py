@@ -4,8 +4,6 @@ Source: cluster-etcd-operator, ``machinedeletionhooks.go`` and ``clustermemberco
 and 5.0), and ``IsFunctional`` in ``ceohelpers/machine_api.go`` (release-4.11 and 5.0).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial

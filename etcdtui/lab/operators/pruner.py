@@ -3,8 +3,6 @@
 Source: library-go, ``revisionsToKeep``, as in cluster-etcd-operator's release-4.10 and 5.0.
 """
 
-from __future__ import annotations
-
 import shutil
 
 from etcdtui.lab import paths

@@ -5,8 +5,6 @@ release-4.10, 4.12, 4.16 to 4.20, and 5.0. On all of them it allows everything w
 latest revision, as a new Node is. Only release-4.14 as of 20 November 2023 was found without that exemption.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Sequence
 

@@ -4,8 +4,6 @@ Source: cluster-etcd-operator, ``trySaveRevision``, release-5.0. The real one al
 quorum.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

@@ -4,8 +4,6 @@ Source: library-go, ``installer_controller.go``, as in cluster-etcd-operator's r
 follow the latter.
 """
 
-from __future__ import annotations
-
 import time
 import uuid
 from collections import Counter

@@ -7,8 +7,6 @@ Source: cluster-etcd-operator, ``clustermembercontroller.go`` (release-4.5, 4.10
 ``clustermemberremovalcontroller.go`` (release-4.12 and 5.0).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from etcdtui.lab.members import LabMember

@@ -1,7 +1,5 @@
 """The Secrets in openshift-etcd that hold etcd's certificates, as its operator maintains them."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

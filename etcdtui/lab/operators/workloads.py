@@ -3,8 +3,6 @@
 They create what is missing. They never scale down or roll out, because the lab's API cannot change a spec.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections import Counter

@@ -1,7 +1,5 @@
 """Chooses the label that sums up the state of the cluster for the user."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

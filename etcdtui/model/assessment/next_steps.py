@@ -1,7 +1,5 @@
 """Makes one ordered list from the steps for the nodes and those for the rest of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 The run's step takes the place of advice that would undo its changes or repeat its work. Other cures stay.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The contents of a snapshot: object names derived from keys, counts, and differences between snapshots."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

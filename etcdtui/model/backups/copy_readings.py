@@ -1,7 +1,5 @@
 """What was learned from the files of a backup themselves, whoever took it. Pure."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field

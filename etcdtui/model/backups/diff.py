@@ -1,7 +1,5 @@
 """Differences between two cluster states, by object and by group. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Names of backup files and directories on hosts, on this machine and in stores. Pure."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

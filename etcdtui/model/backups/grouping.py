@@ -1,7 +1,5 @@
 """Groups copies that belong to the same backup. Pure."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The pair of files that cluster-backup.sh writes for each backup."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """The difference between two indented texts, line by line. Pure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher

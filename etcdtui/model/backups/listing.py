@@ -1,7 +1,5 @@
 """Builds the backups of one location from its files and manifests. Pure."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ one directory per backup (``format_backup_directory_name``), which in a store is
 This module is pure.
 """
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass, field
 from enum import StrEnum

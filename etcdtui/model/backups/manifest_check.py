@@ -7,8 +7,6 @@ instead of reported, because a stored manifest may have those of the cluster tha
 Any other difference fails the check, because the manifest was edited or belongs to another backup.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final

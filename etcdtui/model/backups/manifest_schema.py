@@ -1,7 +1,5 @@
 """The fields of a stored manifest, which ``manifest.py`` documents."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Annotated
 

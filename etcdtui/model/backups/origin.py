@@ -1,7 +1,5 @@
 """Decides which cluster a backup was taken from. This is the only rule for that. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum

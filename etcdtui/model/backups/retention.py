@@ -1,7 +1,5 @@
 """Decides which backups may be removed, by count, age and generation. If in doubt, it keeps them. Pure."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Hashable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Counts revisions, allowing for a restore that bumped the revision without any writes."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdtui.text import format_number

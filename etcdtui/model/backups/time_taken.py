@@ -4,8 +4,6 @@ The file name has the host's local time without a zone. The modification time of
 seconds, but for a copy it may be the time of copying. Comparing the two reveals the zone.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import lru_cache

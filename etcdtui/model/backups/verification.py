@@ -1,7 +1,5 @@
 """Results of verifying backup files: checks, facts, and the verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Says why a host or a store cannot be reached, and what cures that. Findings and refusals share it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.advice_text import Advice

@@ -1,7 +1,5 @@
 """The methods by which a host can be accessed."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -1,7 +1,5 @@
 """OpenShift's etcd alerts, and what they mean. Their names appear in JSON output."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -1,7 +1,5 @@
 """What the rules need of the API's two long lists, the Nodes and the certificate requests."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 

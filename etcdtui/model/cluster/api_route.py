@@ -1,7 +1,5 @@
 """Through whose credentials the Kubernetes API is used: the user's login, or a host's own oc."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.sources.failures import SourceFailure

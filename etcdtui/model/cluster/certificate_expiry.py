@@ -1,7 +1,5 @@
 """Finds member certificates and signer certificates that expire soon."""
 
-from __future__ import annotations
-
 import posixpath
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -5,8 +5,6 @@ Every node that the control plane has therefore keeps its place, unless there is
 The size that an unfinished replacement aims at is a minimum, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 

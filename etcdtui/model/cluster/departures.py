@@ -1,7 +1,5 @@
 """Finds control plane nodes that still respond, but are going down or soon will."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

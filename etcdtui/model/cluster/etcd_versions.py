@@ -1,7 +1,5 @@
 """Known defects of etcd versions, from etcd's changelogs and issues."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from functools import lru_cache

@@ -3,8 +3,6 @@
 A removal needs two sources that say so and none that contradicts.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The health of the whole cluster: a level, the quorum and a one-sentence summary."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import IntEnum
 

@@ -7,8 +7,6 @@ process is down, or two independent checks fail to reach them. A member that mer
 not evidence. Neither is its silence towards other hosts, if the API has read from etcd since.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod

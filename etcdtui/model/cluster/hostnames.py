@@ -1,7 +1,5 @@
 """Compares host names."""
 
-from __future__ import annotations
-
 
 def is_same_host(first: str, second: str) -> bool:
     """Return whether two host names match. Short names are compared if at least one name has no domain."""

@@ -1,7 +1,5 @@
 """Caching for values that are too expensive to compare."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache, wraps
 

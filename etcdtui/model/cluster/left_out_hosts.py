@@ -1,7 +1,5 @@
 """The hosts that were off during a restore and have no member since, and how they join again."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.model.cluster.etcd_versions import parse_version

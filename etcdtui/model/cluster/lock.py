@@ -1,7 +1,5 @@
 """The lock that a procedure holds on the hosts while it changes them, as other users see it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Derives each member's state from its own report, or from its failure to respond."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Joins the members, Nodes, Machines, certificate requests and known hosts into control plane nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Limits a verdict to what pasted output proves. It may lack members, and any of their answers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

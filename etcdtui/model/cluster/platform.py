@@ -1,7 +1,5 @@
 """Facts about hosts and the Kubernetes platform around etcd."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from enum import StrEnum

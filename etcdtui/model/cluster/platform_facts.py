@@ -1,7 +1,5 @@
 """What the Kubernetes API says about the control plane. Each part is seen, absent or unknown on its own."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace

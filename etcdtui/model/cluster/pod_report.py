@@ -1,7 +1,5 @@
 """Tells whether the API's state of an etcd pod is only the last one that its kubelet could report."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import get_seen

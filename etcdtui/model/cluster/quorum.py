@@ -4,8 +4,6 @@ Learners do not vote. Members that never started count as voters (see the etcd F
 3.5).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ The right machine may have a host name that differs from its member's name. A di
 only if the machines of all other members are named after their members.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 
 

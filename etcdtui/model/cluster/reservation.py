@@ -1,7 +1,5 @@
 """The reservation that lets one node go down, so that no other node gets the same answer meanwhile."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 RESERVATION_SECONDS = 3600.0  # until one expires that is not renewed

@@ -4,8 +4,6 @@ Such a pod stays until the etcd operator installs a revision on its node, and mu
 then.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

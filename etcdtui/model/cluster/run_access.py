@@ -1,7 +1,5 @@
 """The step for a run that cannot go on, because what it needs is out of reach or it cannot be resumed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, punctuate

@@ -1,7 +1,5 @@
 """Finds bare-metal hosts with several Machines, as a copy that has kept its annotation causes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ setup.
 Such a member is removed without a replacement.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.control_plane_size import decide_size
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME

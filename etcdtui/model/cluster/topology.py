@@ -1,7 +1,5 @@
 """Recognises control plane topologies in which something other than the etcd operator manages etcd."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -1,7 +1,5 @@
 """Lists what a view has not seen, so that every command and pane can name it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The fields of a row in the table of causes."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass
 from enum import Enum, Flag, StrEnum, auto
 

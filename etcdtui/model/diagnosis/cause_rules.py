@@ -4,8 +4,6 @@ They are ordered by how much they explain. The rules for members that do not res
 ``machine_rules`` and ``unreachable_rules``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

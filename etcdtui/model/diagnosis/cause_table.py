@@ -1,7 +1,5 @@
 """The causes of a member's failure, each with its code, its meaning and how the program treats it."""
 
-from __future__ import annotations
-
 from typing import Self
 
 from etcdtui.guidance.public_code import PublicCode

@@ -1,7 +1,5 @@
 """The result of a diagnosis, and lookups in the table of causes, whose rows are in ``cause_table``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

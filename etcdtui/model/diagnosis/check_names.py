@@ -3,8 +3,6 @@
 A check with any other name tests the connection from the host of that name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.text import join_with_and

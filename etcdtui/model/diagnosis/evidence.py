@@ -1,7 +1,5 @@
 """The evidence about one member, as properties for the diagnosis rules to use."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass

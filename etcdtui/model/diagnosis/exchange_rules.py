@@ -1,7 +1,5 @@
 """Tells an exchange of a healthy member that is under way from one that nothing will finish."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.model.cluster.control_plane_size import decide_size

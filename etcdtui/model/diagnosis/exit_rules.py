@@ -1,7 +1,5 @@
 """Rules for an etcd that has exited or keeps exiting. If nothing shows why, they say so."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from etcdtui.advice_text import Advice

@@ -3,8 +3,6 @@
 A host needs no time server if it uses PTP or chrony's local directive.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Describes the general evidence from a failed member's host, so that an unknown cause is still visible."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

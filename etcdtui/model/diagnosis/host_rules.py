@@ -3,8 +3,6 @@
 They come before the rules that read etcd's log, because etcd only reports the consequences.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.probes.host_evidence import NOT_INSTALLED, PodContainer
 from etcdtui.model.cluster.replaced_machine import is_default_hostname
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis

@@ -1,7 +1,5 @@
 """Rules for a host that waits for its images. After an unclean shutdown, CRI-O deletes all of them."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.probes.host_evidence import PullFailure
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence

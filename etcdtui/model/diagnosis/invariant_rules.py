@@ -1,7 +1,5 @@
 """Rules for a member that responds, while the cluster violates one of its invariants."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, lower_first
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey

@@ -1,7 +1,5 @@
 """Checks a member layer by layer, from its address to its machine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

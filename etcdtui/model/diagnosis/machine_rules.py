@@ -1,7 +1,5 @@
 """The rule for a member whose whole host does not respond. It tells a gone machine from one that is down."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel

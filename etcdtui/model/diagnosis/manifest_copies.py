@@ -4,8 +4,6 @@ The kubelet reads every file in its directory whose name does not begin with a d
 the same pod, it runs the last by name.
 """
 
-from __future__ import annotations
-
 import posixpath
 import shlex
 

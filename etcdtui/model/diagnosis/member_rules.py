@@ -1,7 +1,5 @@
 """Diagnoses a member: applies the rules to its evidence, and adds the remedy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

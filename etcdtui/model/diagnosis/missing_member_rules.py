@@ -1,7 +1,5 @@
 """Finds what keeps a control plane node from getting a member."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A printed command may be run much later, so it first tests that the host is still as it was seen.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 

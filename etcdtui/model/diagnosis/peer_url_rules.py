@@ -1,7 +1,5 @@
 """Rules for an entry of the member list that no etcd can use, or that none has used yet."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -1,7 +1,5 @@
 """The diagnosis report for one member: its cause, the advice, the confidence, and every layer."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.advice_text import Advice, attach_command

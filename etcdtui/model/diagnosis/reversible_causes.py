@@ -5,8 +5,6 @@ every diagnosis that recommends a replacement or a removal passes through ``gate
 advice on a restore follows from the result.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable
 from dataclasses import dataclass, replace

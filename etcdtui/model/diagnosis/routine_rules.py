@@ -4,8 +4,6 @@ A rollout or a reboot explains why the etcd that was running at its start has st
 crash, or the exit of an etcd that started later.
 """
 
-from __future__ import annotations
-
 import math
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth

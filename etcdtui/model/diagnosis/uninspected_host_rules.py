@@ -1,7 +1,5 @@
 """Rules for a failed member whose host is running but could not be inspected, usually for lack of SSH."""
 
-from __future__ import annotations
-
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_COMMAND,
     START_KUBELET_WITHOUT_API_STEP,

@@ -4,8 +4,6 @@ etcdctl always reports "context deadline exceeded". These rules distinguish betw
 frozen process and a broken network path. The rule for a missing machine is in ``machine_rules``.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice

@@ -1,7 +1,5 @@
 """What to do when a diagnosis rests on something that was not read: wait for its source, or reach it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.advice_text import Advice

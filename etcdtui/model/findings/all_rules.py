@@ -1,7 +1,5 @@
 """Runs every rule on a cluster view and returns the findings, most serious first."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Adds the cause and its cure to the finding that the API is down."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, attach_command, lower_first, punctuate

@@ -1,7 +1,5 @@
 """Rules that check that the backups in all locations are verified, recent, off-cluster and complete."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 

@@ -1,7 +1,5 @@
 """Presents the diagnosis of each slow member as a finding. It judges no measurement itself."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

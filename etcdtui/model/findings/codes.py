@@ -1,7 +1,5 @@
 """The codes of findings. The values appear in JSON output and must never change."""
 
-from __future__ import annotations
-
 from enum import IntEnum, auto
 
 from etcdtui.guidance.public_code import PublicCode

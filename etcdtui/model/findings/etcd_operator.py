@@ -1,7 +1,5 @@
 """Rules about faults of the etcd operator that its Degraded condition does not explain."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

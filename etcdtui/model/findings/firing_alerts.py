@@ -1,7 +1,5 @@
 """Findings for the alerts that are firing in OpenShift's Prometheus."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from etcdtui.advice_text import Advice, ShellCommand

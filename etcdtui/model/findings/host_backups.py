@@ -1,7 +1,5 @@
 """Rules about backups on hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui import text

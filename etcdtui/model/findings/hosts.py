@@ -1,7 +1,5 @@
 """Rules about the hosts: their connection, disks, clock and certificates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,8 +1,6 @@
 """Rules about the invariants: a split cluster, alarms, stalled writes, different data, closed peer
 ports and stale API servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

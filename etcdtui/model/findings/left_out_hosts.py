@@ -1,7 +1,5 @@
 """A rule about hosts that were off during a restore, and still have the old cluster's data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.guidance.next_step import make_manual_step

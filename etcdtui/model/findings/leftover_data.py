@@ -1,7 +1,5 @@
 """A rule about old files in etcd's data directory, which would make cluster-restore.sh fail."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Rules about the locks of running and interrupted procedures, and about nodes reserved for a reboot."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Reports the faults that a saved log states, for the members that have no diagnosis."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice, punctuate

@@ -1,7 +1,5 @@
 """Reports the harm that etcd's logs record, even if it was over when they were read."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 

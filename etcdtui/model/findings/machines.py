@@ -1,7 +1,5 @@
 """Rules about the Machine API: a machine set that creates no successor, and a voter's faulty Machine."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator, Sequence

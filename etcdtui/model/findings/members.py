@@ -1,7 +1,5 @@
 """Rules about the members: failures, errors, learners, versions and leaders."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Rules about an update of the nodes that needs a vote which is missing, or that was left paused."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.guidance.next_step import NextStepKind, make_manual_step

@@ -1,7 +1,5 @@
 """Rules about the cluster operators. Only those of the control plane are worth a warning."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Says what pasted output shows and lacks, and reports the rows for which a view has no place."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from etcdtui.guidance.next_step import NextStep, make_manual_step

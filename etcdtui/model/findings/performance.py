@@ -1,7 +1,5 @@
 """Rules about performance and size: disk latency, lag, quota and fragmentation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import pairwise

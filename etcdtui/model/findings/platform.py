@@ -1,7 +1,5 @@
 """Rules about the Kubernetes API and what it reports: nodes, pods and certificate requests."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Rules about quorum: lost, one failure from being lost, fewer members than nodes, or healthy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui import text

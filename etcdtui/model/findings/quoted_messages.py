@@ -1,7 +1,5 @@
 """Explains the known messages in pasted text. They show nothing of the cluster's present state."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import punctuate

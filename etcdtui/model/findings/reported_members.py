@@ -1,7 +1,5 @@
 """Rules about the members when etcd cannot be queried, so that only its operator's report is known."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

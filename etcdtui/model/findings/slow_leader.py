@@ -1,7 +1,5 @@
 """Adds the offer to transfer leadership to any finding about a slow leader, which delays every write."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind

@@ -4,8 +4,6 @@ All of these are symptoms. Each finding lists the possible causes, and is merged
 explains it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui import text

@@ -1,7 +1,5 @@
 """The one finding that names what was not read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from etcdtui.advice_text import Advice

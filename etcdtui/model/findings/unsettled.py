@@ -1,7 +1,5 @@
 """Rules about a control plane that is not yet stable: a restore pod, or a rollout that is due or stuck."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

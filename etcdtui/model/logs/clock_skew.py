@@ -1,7 +1,5 @@
 """Warns when the hosts' clocks differ, because the merged order of their logs is then wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcdtui.model.cluster.view import HostView

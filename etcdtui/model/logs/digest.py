@@ -1,7 +1,5 @@
 """Arranges a summary: the episodes of harm, the remaining warnings, and routine work with its warnings."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 Slowness is rated as on a live cluster, as if etcdtui had been watching at the time.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

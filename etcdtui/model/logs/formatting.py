@@ -1,7 +1,5 @@
 """Formats the times and durations of log entries, in local time."""
 
-from __future__ import annotations
-
 import time
 
 from etcdtui.model.logs.rows import LogRow

@@ -1,7 +1,5 @@
 """Counts warnings and errors in equal periods of time."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Splits each member's log into the runs of its process and the times in which it had no leader."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Which logs to read, and notices about what could not be read."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -4,8 +4,6 @@ An event explains only what it can cause: certain kinds of warning, on certain m
 duration. Nothing here explains a slow fsync, a late heartbeat, a crash or an unknown message.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Filters entries, folds repeated ones, and merges the members' logs by time."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Keeps the newest entries of each host within a memory limit."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import groupby
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Counts the warnings of each member by category."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 

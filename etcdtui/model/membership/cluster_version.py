@@ -1,7 +1,5 @@
 """The OpenShift cluster ID and release from the ClusterVersion object in the API, etcd or a snapshot."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """Members of an etcd cluster and their own status."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """A row of the tables of errors, and the search for one in text that was wrapped, quoted or escaped."""
 
-from __future__ import annotations
-
 import re
 import string
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 On a live cluster, the rules judge the objects behind these messages.
 """
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.model.messages.known_error import KnownError
 

@@ -3,8 +3,6 @@
 Source: etcd 3.4 to 3.6, ``v3rpc/rpctypes/error.go`` and the errors of ``etcdserver`` and ``membership``.
 """
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.model.messages.known_error import KnownError
 from etcdtui.model.sources.failures import Fault

@@ -3,8 +3,6 @@
 Source: etcd 3.4 to 3.6, ``v3_snapshot.go`` and ``snapshot_command.go``.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.messages.known_error import KnownError
 
 _VERIFY = ("verify", "FILE")

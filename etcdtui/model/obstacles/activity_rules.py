@@ -1,7 +1,5 @@
 """Rules about procedures, backups and other jobs that are running on the hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.guidance.refusals import Refusal

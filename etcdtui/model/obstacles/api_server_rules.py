@@ -1,7 +1,5 @@
 """The rule that the Kubernetes API survives the reboot of a node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice, ShellCommand

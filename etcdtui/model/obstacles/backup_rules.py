@@ -1,7 +1,5 @@
 """The rule that a recent verified backup is stored off the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice

@@ -1,7 +1,5 @@
 """Rules about what the members must agree on: the leader and the invariants."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.guidance.hints import cite_hint

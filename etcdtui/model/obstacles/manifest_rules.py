@@ -1,7 +1,5 @@
 """A rule for the procedures that stop a host's pods by moving their manifests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import attach_command

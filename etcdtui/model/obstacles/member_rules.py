@@ -1,7 +1,5 @@
 """Rules about the state of each member."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 

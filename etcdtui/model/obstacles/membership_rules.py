@@ -4,8 +4,6 @@ They are stricter than etcd's own, which only protect the current quorum and so 
 member while another has never started.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from etcdtui.advice_text import Advice

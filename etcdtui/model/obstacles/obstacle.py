@@ -1,7 +1,5 @@
 """The actions that can be asked about, and the obstacles that they can meet."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto

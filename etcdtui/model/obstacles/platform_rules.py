@@ -3,8 +3,6 @@
 A source that is late refuses. What a login or a configuration cannot show is only named.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -5,8 +5,6 @@ The same work cannot wait once it is about to be needed: near the quota, or days
 Work that can wait is refused here, so it never borrows the lock of an open run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice

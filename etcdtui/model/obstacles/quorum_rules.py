@@ -1,7 +1,5 @@
 """Rules that count votes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.guidance.hints import cite_hint

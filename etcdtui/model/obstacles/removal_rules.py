@@ -1,7 +1,5 @@
 """Rules about the member that is to be removed: it must have failed, and no smaller repair may be enough."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from etcdtui.advice_text import Advice, punctuate

@@ -1,7 +1,5 @@
 """Rules about a node that is reserved for a reboot, and may go down at any moment."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A drain can take a long time between cordoning a node and rebooting it, and an update may never finish.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Flag, auto

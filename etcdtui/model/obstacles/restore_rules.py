@@ -4,8 +4,6 @@ A fault that keeps pods from stopping refuses the plan on any host. One with whi
 recovery host, and needs a phrase on the others. On a host without a member, only the runtime is checked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.guidance.refusals import Refusal

@@ -3,8 +3,6 @@
 The advice, the takeover and the lock's refusals are all derived from ``SharedRun``.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 

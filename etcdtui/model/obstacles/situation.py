@@ -1,7 +1,5 @@
 """What a rule is asked about."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
 

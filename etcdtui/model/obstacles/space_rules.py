@@ -1,7 +1,5 @@
 """Rules about disk space, and about alarms that make the API reject writes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice, ShellCommand, punctuate

@@ -1,7 +1,5 @@
 """Rules for having the etcd operator add a node's successor, or for doing without one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice, ShellCommand, attach_command

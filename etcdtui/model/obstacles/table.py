@@ -4,8 +4,6 @@ What can wait is refused beside a member that is about to fail. What cures a fau
 that risk instead, so that two faults cannot keep each other from being cured.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import partial
 

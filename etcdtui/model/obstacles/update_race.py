@@ -4,8 +4,6 @@ A node that is down holds both back, so they go on together once it works again.
 the other, and a node that has been drained reboots whatever happens to the members.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.guidance.refusals import Refusal

@@ -1,7 +1,5 @@
 """Decides whose vote can be relied on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcdtui.model.cluster.health import ClusterHealth, describe_member_state

@@ -1,7 +1,5 @@
 """Chooses the backup that a restore proposes: the newest data of this cluster, whoever saved it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ A finding also disappears when the source that showed it stops answering. etcdtu
 as cleared only if every source that answered just before it disappeared is still answering.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from etcdtui.model.cluster.departures import find_departures

@@ -4,8 +4,6 @@ Every choice of data, every stated loss and the revision to raise come from this
 read is unknown, and may be the newest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Decides what defragmentation would gain, in which order to do it, and whether it can start now. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.advice_text import Advice

@@ -1,7 +1,5 @@
 """Says what fills a member's disk, for advice and refusals that show no evidence rows."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause

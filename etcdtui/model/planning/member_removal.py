@@ -3,8 +3,6 @@
 The final decision is made from a fresh view, immediately before the change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from etcdtui.advice_text import Advice

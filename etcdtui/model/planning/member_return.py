@@ -1,7 +1,5 @@
 """Tracks a member going down and coming back, for example during a reboot. Pure."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster

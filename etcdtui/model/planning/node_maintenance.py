@@ -4,8 +4,6 @@ Tell the user that a node may go down only with a view from ``procedures.take_do
 Any other view lacks the probes, so use it only to find reasons against that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 

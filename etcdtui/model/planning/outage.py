@@ -1,7 +1,5 @@
 """The time for which a plan takes etcd and the API away. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.assessment.assessment import assess_cluster

@@ -1,7 +1,5 @@
 """Decides whether a backup should be rehearsed. The doctor and the result of a backup both rely on this."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 from etcdtui.model.backups.locations import Backup

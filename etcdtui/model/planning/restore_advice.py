@@ -1,7 +1,5 @@
 """Decides whether a restore is needed, what the alternatives are, and what each backup would lose. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Risks that the user can accept by typing a phrase. The quorum check can never be overridden. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Estimates what compaction and defragmentation reclaim, and what to delete if that is not enough. Pure."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass

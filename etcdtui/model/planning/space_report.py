@@ -1,7 +1,5 @@
 """The report on what fills a database, and its text for the dashboard and the command line. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

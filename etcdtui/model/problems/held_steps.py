@@ -3,8 +3,6 @@
 A source that has failed holds nothing back, because the step may be what brings it back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

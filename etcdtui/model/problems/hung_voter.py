@@ -1,7 +1,5 @@
 """The last resort when quorum may need the vote of a hung member. No repair stops such a member."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A problem that has to wait refers only to a step that is possible now, so advice cannot lead in a circle.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from enum import IntEnum

@@ -1,7 +1,5 @@
 """A problem of one control plane node."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind

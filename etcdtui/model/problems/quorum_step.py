@@ -1,7 +1,5 @@
 """Chooses the step towards a lost quorum. A restore loses writes, so it is the last resort."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Turns a diagnosis into the step that cures it, regardless of the other nodes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The next step for each violated invariant. The findings and maintenance give the same one."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, ShellCommand, punctuate
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.model.cluster.health import ClusterHealth

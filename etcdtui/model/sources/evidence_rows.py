@@ -3,8 +3,6 @@
 Findings and diagnoses list the deciding row first. ``lay_out_evidence`` aligns the rows for every output.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

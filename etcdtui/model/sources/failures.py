@@ -1,7 +1,5 @@
 """Reasons why something does not respond, as far as they can be distinguished from outside."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """An SSH login that is in progress."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

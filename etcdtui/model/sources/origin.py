@@ -1,7 +1,5 @@
 """Where a view comes from if it is not of a live cluster."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -4,8 +4,6 @@ The view is built from these rows, and the usual rules judge it. They are kept b
 short or filtered, and only they say what was shown.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

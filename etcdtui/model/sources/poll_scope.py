@@ -1,7 +1,5 @@
 """Which sources are polled before a check. Each one costs time, and work on the hosts."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 

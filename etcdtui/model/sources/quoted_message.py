@@ -1,7 +1,5 @@
 """A known message in pasted text. It may be old or from another cluster, so it proves nothing."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """A value with its age and the current failure of its source."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import cast
 

@@ -4,8 +4,6 @@ A fact that a decision rests on is seen (its value), seen to be absent (None, an
 ``Unknown``. Only the source's own answer makes something absent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import StrEnum

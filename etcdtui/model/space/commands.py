@@ -1,7 +1,5 @@
 """The command that lists what a node of the space tree stands for. It only reads, and prints no values."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The names and sizes of the keys in a database. Values are never part of it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The nodes of the space tree, and sorted and filtered lists of them. Pure."""
 
-from __future__ import annotations
-
 import heapq
 from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Where the user is in the space tree, and the rows that are shown there. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from etcdtui.model.space.nodes import NodeList, NodeSelection, NodeType, SortOrder, SpaceNode

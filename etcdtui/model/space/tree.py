@@ -1,7 +1,5 @@
 """Builds the space tree from the keys of a database and, optionally, those of an earlier backup. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """What one source has contributed to an archive, and what it could not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

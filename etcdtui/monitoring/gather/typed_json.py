@@ -4,21 +4,17 @@ The data never chooses a class. msgspec is not used because it has no unions of 
 tuples and no infinity, and because a fact that the data lacks must become unknown.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import importlib
 import math
 import pkgutil
-import sys
-from collections import ChainMap
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from datetime import datetime
 from enum import Enum, StrEnum
 from functools import cache
 from types import NoneType, UnionType
-from typing import Any, Literal, TypeVar, Union, get_args, get_origin
+from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
 
 from etcdtui import model
 from etcdtui.model.sources.readings import Reading
@@ -215,24 +211,15 @@ def list_fields(kind: Any, omitted: tuple[str, ...] = ()) -> dict[str, Any]:
     """Return the type of each stored field of a dataclass, which may be generic like ``Reading[float]``."""
     dataclass = get_origin(kind) or kind
     bound = dict(zip(getattr(dataclass, "__parameters__", ()), get_args(kind), strict=True))
+    try:
+        hints = get_type_hints(dataclass)
+    except NameError:  # A name is imported only for the type checker.
+        hints = get_type_hints(dataclass, localns=_index_model_classes())
     return {
-        field.name: _bind_type_variables(_resolve_annotation(dataclass, field), bound)
+        field.name: _bind_type_variables(hints[field.name], bound)
         for field in dataclasses.fields(dataclass)
         if field.init and field.name not in omitted
     }
-
-
-def _resolve_annotation(dataclass: type, field: dataclasses.Field[Any]) -> Any:
-    """Evaluate the annotation in our own source, as ``typing.get_type_hints`` does for a whole class."""
-    if not isinstance(field.type, str):
-        return field.type
-    owner = next(base for base in dataclass.__mro__ if field.name in getattr(base, "__annotations__", ()))
-    parameters = {parameter.__name__: parameter for parameter in owner.__type_params__}
-    names = vars(sys.modules[owner.__module__]) | parameters
-    try:
-        return eval(field.type, names)
-    except NameError:  # The name is imported only for the type checker.
-        return eval(field.type, names, ChainMap(names, _index_model_classes()))
 
 
 @cache

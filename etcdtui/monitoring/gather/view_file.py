@@ -6,8 +6,6 @@ The file is written from the types, so no rule may read a value that has no type
 machine passes through ``redaction.py``, and API objects through ``openshift/objects/sharing.py`` before that.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from functools import partial

@@ -4,8 +4,6 @@ Each change to a stored dataclass or enum is one line at the end of ``CHANGES_BY
 type is removed and added. A format is closed once it is released.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Holds unknown host keys until the user has checked their fingerprints."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tells whether etcdtui runs on a host of the cluster, however that host is reached."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Collection, Iterable
 from dataclasses import replace

@@ -3,8 +3,6 @@
 For the same reason, each script runs one ``crictl`` at a time.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future

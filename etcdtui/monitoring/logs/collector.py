@@ -1,7 +1,5 @@
 """Runs a log reader in the background, and collects what it reads."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Reads and follows the log of one host, across restarts of the container and lost connections."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Splits text that arrives in blocks into lines, with bounded memory."""
 
-from __future__ import annotations
-
 import codecs
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Summarizes the recent logs of a cluster within a time limit, for a report and for the recent events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from etcdtui.etcd.logs.review import review_log

@@ -1,7 +1,5 @@
 """Remembers how far a log was read, so that overlapping reads give each line once."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Parses one saved log, in whichever form it was saved."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -1,7 +1,5 @@
 """Reads logs that were saved to files, plain or gzipped, or collected by must-gather."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Keeps the rows for a filter current while logs are read. A thread does the work, not the screen."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -1,7 +1,5 @@
 """Keeps the needed files of archives in memory, within limits that all archives of a search share."""
 
-from __future__ import annotations
-
 import io
 import zlib
 from collections.abc import Iterator

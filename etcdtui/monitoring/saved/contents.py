@@ -1,7 +1,5 @@
 """Parses the objects and etcdctl's answers among saved files. A file that cannot be read is reported."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """The saved files that a search has found, and what was not read of them."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import os

@@ -1,7 +1,5 @@
 """Tells what a saved file is from its first bytes."""
 
-from __future__ import annotations
-
 import re
 from enum import Enum
 

@@ -1,7 +1,5 @@
 """Makes a view from a must-gather, from saved objects, or from the archive of etcdtui gather."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads the whole of etcd's saved logs, for the harm and the series that they record."""
 
-from __future__ import annotations
-
 import sys
 from collections import defaultdict, deque
 from collections.abc import Callable, Mapping, Sequence

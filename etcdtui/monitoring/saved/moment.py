@@ -1,7 +1,5 @@
 """Chooses the files of the newest moment among those that were found, and names the others."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Finds the pastes among loose files, reads their last moment, and names the rest."""
 
-from __future__ import annotations
-
 import gzip
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress

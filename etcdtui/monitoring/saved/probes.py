@@ -1,7 +1,5 @@
 """Builds a member's probe from its saved pod and logs, as it is built through the API without SSH."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

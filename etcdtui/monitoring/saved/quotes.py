@@ -1,7 +1,5 @@
 """Searches what no reader has taken of a paste for known messages."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

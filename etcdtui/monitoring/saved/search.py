@@ -1,7 +1,5 @@
 """Finds the files that may concern etcd in directories, archives and pipes, in one pass."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

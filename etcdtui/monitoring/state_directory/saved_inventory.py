@@ -4,8 +4,6 @@ It contains only names, addresses and paths, and no secrets. The file has mode 0
 0700.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace

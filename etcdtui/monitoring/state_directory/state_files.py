@@ -1,7 +1,5 @@
 """Small JSON files about a cluster, with mode 0600, in the state directory, which has mode 0700."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Samples saved between runs to detect trends in disk usage, database sizes and leader changes."""
 
-from __future__ import annotations
-
 import json
 import threading
 from pathlib import Path

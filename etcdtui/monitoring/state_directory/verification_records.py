@@ -4,8 +4,6 @@ There is one record for each copy of a backup. If it is lost, the copy counts as
 lies beside it. Damage is therefore also marked in the manifests that etcdtui wrote.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Checks from time to time that the cache of every API server agrees with etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -4,8 +4,6 @@ A failure is recorded in the location's reading. Each manifest is read only once
 its name, size and modification time, and a local one also by its inode and change time, which no tool resets.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import time

@@ -7,8 +7,6 @@ The pipe starts on the query host. If a firewall keeps that host from the member
 certificate is rejected, it starts on the member's own host. etcdctl is the last resort.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import replace

@@ -4,8 +4,6 @@ The host is pinged every second. The parts of its state that change are read eve
 after a change or on request.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace

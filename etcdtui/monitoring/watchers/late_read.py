@@ -1,7 +1,5 @@
 """Waits in the background for a linearizable read that missed its deadline, to record its real latency."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

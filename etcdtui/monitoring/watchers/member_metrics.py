@@ -1,7 +1,5 @@
 """Decides when to scrape one member's metrics, over which windows to evaluate them, and what to save."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A member keeps voting over the connections that it opens itself, so polling it cannot reveal a closed port.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Mapping, Sequence

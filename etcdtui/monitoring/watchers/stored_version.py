@@ -2,8 +2,6 @@
 to.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

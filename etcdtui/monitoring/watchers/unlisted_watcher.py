@@ -1,7 +1,5 @@
 """Queries the addresses that the hosts know but the member list lacks, where a second cluster may run."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The base class of the polling threads."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

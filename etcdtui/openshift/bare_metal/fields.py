@@ -1,7 +1,5 @@
 """Parses the values that describe a server. No error quotes its value, which may be a misplaced password."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """BareMetalHosts, and the Machines and Nodes that use them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field

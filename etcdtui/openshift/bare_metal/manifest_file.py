@@ -1,7 +1,5 @@
 """Parses a user's file with one BareMetalHost and its Secrets. No error quotes the file's contents."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

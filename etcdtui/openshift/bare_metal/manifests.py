@@ -1,7 +1,5 @@
 """Builds the objects for a new host. A host and its Machine are reserved for each other from the start."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Mapping, Sequence

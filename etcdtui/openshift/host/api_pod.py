@@ -1,7 +1,5 @@
 """Builds the script that inspects the API server of a host, and parses its output."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 etcd cannot tell, because its only clients are the API servers.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Reads backup manifests on a host: a script (POSIX sh) and the parser for its output."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.model.backups.listing import MAX_MANIFEST_BYTES

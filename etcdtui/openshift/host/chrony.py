@@ -1,7 +1,5 @@
 """Parses chrony's view of a host's clock, and builds commands that correct the clock at once. No I/O."""
 
-from __future__ import annotations
-
 import calendar
 import re
 import time

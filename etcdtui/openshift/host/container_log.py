@@ -1,7 +1,5 @@
 """Adds what their logs show to etcd's containers, whether they were read on the host or through the API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

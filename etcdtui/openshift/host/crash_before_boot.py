@@ -1,7 +1,5 @@
 """Parses what the log files that a boot has left say about etcd's last crash before it."""
 
-from __future__ import annotations
-
 import re
 
 from etcdtui.model.cluster.probes.probe import CrashBeforeBoot

@@ -1,7 +1,5 @@
 """Finds what fills the disk of etcd's data: old member data, and the largest directories. No I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.storage.disk_contents import DiskContents, PathSize

@@ -5,8 +5,6 @@ to 135 s). Then it waits until the kernel frees the ports of the previous etcd (
 Finally etcd waits indefinitely for the lock on its database, and logs that after 10 s.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Parses the output of ``build_failure_script``. A failed or truncated query counts as not checked."""
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import math

@@ -5,8 +5,6 @@ its first time minus the time of the request, and by at least its last time minu
 The duration of the script does not matter, only that of the connection and the start of a shell.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The script that measures who uses a host's CPU, disk and memory, and the parser of its output."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 

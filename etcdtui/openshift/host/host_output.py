@@ -1,7 +1,5 @@
 """Parses the output of the host scripts (see ``host_scripts``). Invalid output is an error."""
 
-from __future__ import annotations
-
 import ipaddress
 import posixpath
 import re

@@ -5,8 +5,6 @@ root's processes. Variable parts are arguments, never part of the script. Each o
 keyword, so that file names and foreign text cannot be mistaken for other values.
 """
 
-from __future__ import annotations
-
 import shlex
 
 from etcdtui.model.cluster.platform import HostFacts

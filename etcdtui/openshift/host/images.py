@@ -3,8 +3,6 @@
 After an unclean shutdown, CRI-O deletes all images, and the host must pull them again.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Describe why a host cannot keep jobs and the lock, from the state that ``jobs/space.sh`` prints."""
 
-from __future__ import annotations
-
 from etcdtui.text import sanitize
 
 # A planned run keeps its directory, and operators see each other's lock only in the same one.

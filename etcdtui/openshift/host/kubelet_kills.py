@@ -1,7 +1,5 @@
 """Adds to etcd's containers what the kubelet's journal says about how they ended."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -10,8 +10,6 @@ While a repair borrows the lock, the run's own is kept as ``lock.paused``, and `
 The repair's progress is in ``lock.repair``. The repair is then the lock's owner.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

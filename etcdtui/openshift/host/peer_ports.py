@@ -1,7 +1,5 @@
 """Builds and parses the script that connects from one host to the peer ports of other members."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 

@@ -1,7 +1,5 @@
 """Parsers for what several host scripts print: lines by their first word, disk space, OpenSSL's dates."""
 
-from __future__ import annotations
-
 import re
 import ssl
 from collections.abc import Iterable, Mapping, Sequence

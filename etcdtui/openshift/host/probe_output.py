@@ -1,7 +1,5 @@
 """Parses the output of the scripts in ``probe_scripts``. Invalid output is an error."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ They follow the rules in ``host_scripts``. Each query has its own timeout, so a 
 does not prevent the other results.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.etcd.commands import format_host_port, is_ip_address

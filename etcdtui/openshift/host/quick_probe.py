@@ -3,8 +3,6 @@
 It starts seven programs, while a full probe starts about thirty, and OpenSSL for each certificate.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script

@@ -1,7 +1,5 @@
 """Scripts and commands for repairs on a host: kubelet, etcd container, static pod manifest. No I/O."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The file ``DIRECTORY/reservation`` on a host: one line of JSON that starts with the run's ID."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """The script that reads the signs of slowness from etcd's log on a host, and the parser of its output."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

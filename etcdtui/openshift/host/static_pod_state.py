@@ -1,7 +1,5 @@
 """The control plane's static pods on one host, as its container runtime lists them. No I/O."""
 
-from __future__ import annotations
-
 import math
 import posixpath
 import re

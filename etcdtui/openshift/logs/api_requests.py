@@ -1,7 +1,5 @@
 """Requests that read the logs through the Kubernetes API, as oc logs and oc adm node-logs do."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import replace

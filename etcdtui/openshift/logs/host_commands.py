@@ -1,7 +1,5 @@
 """Commands that read the logs on a host, and parsers for their output."""
 
-from __future__ import annotations
-
 import math
 import time
 from dataclasses import dataclass

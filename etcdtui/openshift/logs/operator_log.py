@@ -1,7 +1,5 @@
 """Where the etcd operator's log is: in the API, on a host and in a must-gather. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any

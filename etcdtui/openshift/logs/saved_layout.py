@@ -1,7 +1,5 @@
 """Tells from its path which log a saved file is, as in a must-gather or a copy of /var/log/pods."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Reads the firing etcd alerts from Prometheus's list of rules, as a must-gather saves it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdtui.errors import UnexpectedOutput

@@ -1,7 +1,5 @@
 """Finds out when files were collected."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from typing import Any

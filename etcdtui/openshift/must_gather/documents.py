@@ -1,7 +1,5 @@
 """Parses what oc prints with -o yaml or -o json into the values that the API's JSON would give."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """Tells from its path whether a file of a must-gather concerns etcd, and what it holds."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import Enum, auto

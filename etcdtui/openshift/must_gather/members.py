@@ -1,7 +1,5 @@
 """Builds the members and their endpoints from etcdctl's saved answers, or else from the etcd pods."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Answers the requests of ``api_parts`` from saved objects, and tells unknown from absent."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

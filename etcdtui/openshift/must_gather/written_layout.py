@@ -1,7 +1,5 @@
 """Where a must-gather keeps each kind of file, for writing an archive that its tools can read. No I/O."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Mapping, Sequence

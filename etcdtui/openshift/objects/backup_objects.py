@@ -1,7 +1,5 @@
 """The objects in a backup, read without a cluster."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Callable, Iterator
 from contextlib import suppress

@@ -3,8 +3,6 @@
 It reads no CBOR, and adds none of the API server's defaults.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from typing import Any, Final, NamedTuple

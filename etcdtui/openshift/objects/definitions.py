@@ -1,7 +1,5 @@
 """Converts CustomResourceDefinitions, the only kind that is stored in a version no API server accepts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdtui.openshift.objects.wire import Undecodable

@@ -1,7 +1,5 @@
 """Finds out which keys encrypt the values of a snapshot, and whether its backup has them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Decrypts values that the API server encrypted, with the keys from a backup's resources archive."""
 
-from __future__ import annotations
-
 import gzip
 import re
 from base64 import b64decode

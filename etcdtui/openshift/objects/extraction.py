@@ -1,7 +1,5 @@
 """Turns the objects of a backup into manifests, one at a time, in the order in which they can be applied."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Callable, Iterator

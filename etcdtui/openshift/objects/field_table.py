@@ -6,8 +6,6 @@ A line is a message and its fields, or ``=`` and a message with the same text. A
 of these two. A type that starts with a dot is in the package of the message.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """The names of kinds, and the table of those that Kubernetes and OpenShift have built in. No I/O."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 

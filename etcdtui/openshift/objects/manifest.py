@@ -3,8 +3,6 @@
 The API may accept a masked template, but not the objects that are made from it.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """Resolves ``KIND[.GROUP][/NAME]`` to the objects of a snapshot that it means."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import suppress

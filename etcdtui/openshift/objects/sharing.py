@@ -3,8 +3,6 @@
 Where users can put anything, as in annotations and environments, only known values are kept.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Values that the table does not describe: scalars, and messages with a JSON form of their own."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta

@@ -3,8 +3,6 @@
 The protobuf library is not used, because it needs a descriptor for every kind.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdtui.errors import EtcdTuiError

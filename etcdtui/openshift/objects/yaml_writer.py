@@ -1,7 +1,5 @@
 """Writes JSON values as YAML, in the layout of ``oc``. No I/O."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

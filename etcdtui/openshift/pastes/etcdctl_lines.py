@@ -1,7 +1,5 @@
 """Parses single lines of etcdctl's default and table output, up to etcd 3.6."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

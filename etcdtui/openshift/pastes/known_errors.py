@@ -1,7 +1,5 @@
 """Finds the errors of the tables in ``model/messages`` in pasted text."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

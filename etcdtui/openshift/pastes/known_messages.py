@@ -1,7 +1,5 @@
 """Finds the messages that etcdtui knows in any text, with the tables that serve a live cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace

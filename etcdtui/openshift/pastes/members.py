@@ -1,7 +1,5 @@
 """Builds a view's members and endpoints from pasted output of etcdctl. What it does not show is unknown."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Parses lines of oc get and crictl ps. grep drops the header, so the form of its cells identifies a row."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

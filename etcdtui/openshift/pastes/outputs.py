@@ -1,7 +1,5 @@
 """The outputs of single commands: which of them belong to one moment, and what they show together."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, field, replace

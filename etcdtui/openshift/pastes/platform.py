@@ -1,7 +1,5 @@
 """Adds the rows of oc's tables to what the saved objects say. A missing row proves nothing by itself."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Splits a paste into outputs, documents and a log. Every other line but a prompt counts as unread."""
 
-from __future__ import annotations
-
 import re
 import time
 from dataclasses import dataclass, field, replace

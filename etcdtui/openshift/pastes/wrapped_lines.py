@@ -1,7 +1,5 @@
 """Joins the lines of a known message that a terminal, a mail program or YAML has wrapped."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence

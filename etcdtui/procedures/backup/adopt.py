@@ -3,8 +3,6 @@
 A copy of a database file is dated by its file's time, and gets a digest, which reveals only later changes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -4,8 +4,6 @@ The backup is taken on the best host, copied to this machine and fully verified.
 can reboot. It is then copied to a second node and to the stores, and old backups are pruned.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Checks that run before a backup is taken, and checks of its two files on the host afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.advice_text import Advice

@@ -1,7 +1,5 @@
 """Upload of a verified backup from this machine to a host."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 

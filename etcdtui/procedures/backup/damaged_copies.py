@@ -1,7 +1,5 @@
 """Records that a verified copy has been found damaged, so that no later plan relies on it."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The decision that a backup plan stores in its record, and values derived from it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path

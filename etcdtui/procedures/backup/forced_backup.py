@@ -1,7 +1,5 @@
 """A backup without the check for rollouts, which cluster-backup.sh makes through the API."""
 
-from __future__ import annotations
-
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script

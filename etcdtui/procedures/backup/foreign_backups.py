@@ -1,7 +1,5 @@
 """Describe the backups that retention rules never remove because of their origin. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from etcdtui.model.backups.locations import Location

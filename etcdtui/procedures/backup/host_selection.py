@@ -1,7 +1,5 @@
 """Select the host for a backup, and explain what prevents a backup in general or on a particular host."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import IntEnum, auto
 

@@ -1,7 +1,5 @@
 """Backup manifests, which are created after verification and stored next to every copy."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Sequence

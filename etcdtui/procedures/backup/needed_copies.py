@@ -6,8 +6,6 @@ run fills no disk. Advice to delete backups by hand bypasses this rule, and must
 ``MANUAL_REMOVAL_CAUTION``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Finds the open runs that read backups: restores and undos on any machine, and recoveries on this one."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The plan that removes old backups according to a cluster's retention rules, after a confirmation."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar
 

@@ -3,8 +3,6 @@
 During a long removal, it checks every few seconds whether the rules still keep the same backups.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Say whether a node can reboot as soon as a verified copy is off the cluster."""
 
-from __future__ import annotations
-
 from typing import Any, Final, cast
 
 from etcdtui.guidance.check_result import CheckResult

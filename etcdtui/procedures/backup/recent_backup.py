@@ -1,7 +1,5 @@
 """The recent backup that a risky procedure relies on: the check for one, and the condition that it stays."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 No cluster is touched. The result is stored in the manifest next to the snapshot, as the check ``restored``.
 """
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 import time

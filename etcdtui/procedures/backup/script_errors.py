@@ -1,7 +1,5 @@
 """Explain the error messages of cluster-backup.sh."""
 
-from __future__ import annotations
-
 import re
 
 from etcdtui.etcd import stderr_causes

@@ -5,8 +5,6 @@ Without a store, the only other copies are on the first node and on this machine
 The command line makes this copy only on request, because it may run every night.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace

@@ -4,8 +4,6 @@ Nobody asked for this removal, so it must lose nothing: it takes only etcdtui's 
 that are safe off the cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

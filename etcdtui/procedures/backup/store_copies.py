@@ -1,7 +1,5 @@
 """Upload a verified backup to stores, encrypting it if configured, and verify it there."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

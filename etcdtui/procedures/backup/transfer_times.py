@@ -1,7 +1,5 @@
 """How long the copies of a backup take over the measured link."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The plan that uploads a verified local backup to the stores that do not have it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

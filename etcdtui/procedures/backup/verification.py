@@ -4,8 +4,6 @@ The result is recorded in the state directory, where every listing finds it. The
 except a manifest that etcdtui wrote beside them.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Write the manifest to every verified copy of a backup, and report where the copies are."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 from typing import Final

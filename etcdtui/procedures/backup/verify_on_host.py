@@ -1,7 +1,5 @@
 """Check the two files of a backup on the host that wrote them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

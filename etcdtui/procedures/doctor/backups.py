@@ -3,8 +3,6 @@
 A rehearsal is recorded in the manifest of its backup, so that record is pruned with the backup.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
 from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup

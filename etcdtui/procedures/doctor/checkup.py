@@ -1,7 +1,5 @@
 """Run all checks in parallel, each with a deadline."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -5,8 +5,6 @@ The checks stop at a failure that the later ones would only repeat.
 cluster-restore.sh is recognised by its commands. cluster-backup.sh only has to be executable.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

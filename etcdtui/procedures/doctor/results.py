@@ -1,7 +1,5 @@
 """The results of the doctor's checks. The enum values are public and never change."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 A server that only accepts HTTP PUT fails the check, because its files cannot be listed.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A thread-safe mailbox for the user's answers. Putting something in never blocks."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from etcdtui.procedures.engine.events import UserAnswer

@@ -1,7 +1,5 @@
 """Sends the writes of a step to the Kubernetes API. It waits out outages, and checks before each write."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The changes that a step declares it makes on a host or through the API, and how to undo them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 

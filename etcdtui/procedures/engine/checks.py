@@ -1,7 +1,5 @@
 """Run the checks before and after a step, and wait for its goal to be reached."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tells a run's changes to the cluster from its preparation, such as taking or copying a backup."""
 
-from __future__ import annotations
-
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, ManualTask, Procedure, Step

@@ -1,7 +1,5 @@
 """Repeats a slow condition in the background, so that a step need not wait for a new result."""
 
-from __future__ import annotations
-
 import logging
 
 from etcdtui.guidance.check_result import CheckResult

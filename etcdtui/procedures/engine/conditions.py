@@ -9,8 +9,6 @@ through ``Gate.accepts``. Ask the user only for a real decision, and let the pla
 ``cover_gate``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -3,8 +3,6 @@
 They run before the other steps of a procedure. The pods are deleted when the procedure ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 For example, ``prechecks=(check_host(node),)`` later runs ``check_host(context, node)``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Concatenate

@@ -3,8 +3,6 @@
 The user can then walk away. The answers last only while the run does, so a resumed run asks again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any

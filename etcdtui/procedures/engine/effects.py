@@ -4,8 +4,6 @@ A replacement's conditions select steps by their effects and never by their keys
 the conditions that apply to what it does. They are attached in ``procedures/replace/conditions.py``.
 """
 
-from __future__ import annotations
-
 from enum import Flag, auto
 
 

@@ -3,8 +3,6 @@
 An interrupted run continues where its record ends. Only a repeatable command may run twice.
 """
 
-from __future__ import annotations
-
 import logging
 import traceback
 from collections.abc import Callable

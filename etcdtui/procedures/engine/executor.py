@@ -1,7 +1,5 @@
 """Execute a step's action and record it in the journal: a command, a background job, or local work."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The records of finished runs on the hosts, from which other machines learn about them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass

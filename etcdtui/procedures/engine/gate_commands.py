@@ -1,7 +1,5 @@
 """Work out which steps run once a gate is confirmed. This module does no I/O."""
 
-from __future__ import annotations
-
 from itertools import takewhile
 
 from etcdtui.procedures.engine.procedure import ApiWrites, HostCommand, HostJob, LocalWork, Procedure, Step

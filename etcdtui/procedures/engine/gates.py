@@ -1,7 +1,5 @@
 """Ask the user to confirm a gate, and record what they accepted."""
 
-from __future__ import annotations
-
 from etcdtui.procedures.engine.procedure import Gate, Step
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import Declined, EndRun, GateRejected

@@ -1,7 +1,5 @@
 """A handle on a procedure that runs in its own thread."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from etcdtui.errors import EtcdTuiError

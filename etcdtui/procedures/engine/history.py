@@ -1,7 +1,5 @@
 """The state of each step, reconstructed from the journal. A resumed run continues from it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Notices an invariant that breaks during a run, so that no step goes on waiting beside it."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal

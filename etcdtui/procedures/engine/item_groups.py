@@ -1,7 +1,5 @@
 """The items that a procedure worked on, grouped by how they ended."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

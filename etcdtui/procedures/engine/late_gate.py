@@ -1,7 +1,5 @@
 """Asks again before a run that has paused disrupts a cluster that works by now."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.assessment.assessment import assess_cluster

@@ -1,7 +1,5 @@
 """Run the work that etcdtui does itself for a step: in a thread, with progress reports and cancellation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.errors import Cancelled

@@ -5,8 +5,6 @@ Nothing is declared, because checks read most parts through the assessment, whos
 The checks before a change never get such a partial poll.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 

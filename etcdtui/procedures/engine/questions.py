@@ -1,7 +1,5 @@
 """Ask for the confirmations that a step needs, and for those of later steps that are known by then."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial

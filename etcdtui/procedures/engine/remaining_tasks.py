@@ -5,8 +5,6 @@ open the plan of a follow-up procedure. If that procedure does one of the remain
 it, the page does not list that task, so that it is not advised twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final

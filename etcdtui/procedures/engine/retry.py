@@ -3,8 +3,6 @@
 tenacity is not used, because the waits must follow the run's clock and its cancellation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.errors import Cancelled, DatabaseFull, Unreachable

@@ -1,7 +1,5 @@
 """Run IDs, which are unique and readable in a list."""
 
-from __future__ import annotations
-
 import time
 
 from etcdtui.runtime import Runtime

@@ -1,7 +1,5 @@
 """Runs a procedure's ``Watch`` beside its steps, from the start of the run until its end."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from functools import partial

@@ -1,7 +1,5 @@
 """The journal, events and user answers of one run. The journal is written before the screen is notified."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace

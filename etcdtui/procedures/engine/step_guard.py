@@ -4,8 +4,6 @@ Every change passes through here, however the run got to it: from the previous s
 retry or a resume.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Exceptions that retry a step, skip it or end the run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, ClassVar, NoReturn
 

@@ -1,7 +1,5 @@
 """Packs the collected files into a private tar.gz. Everything that goes in is redacted here."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

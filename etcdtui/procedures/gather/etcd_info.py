@@ -3,8 +3,6 @@
 It comes from the view, because etcdctl lists neither members nor alarms without quorum.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """The files of an archive that a must-gather does not have: findings, evidence, runs and graphs. No I/O."""
 
-from __future__ import annotations
-
 import csv
 import io
 import time

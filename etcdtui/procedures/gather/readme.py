@@ -1,7 +1,5 @@
 """The README of an archive: what it holds, and what it lacks. No I/O."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Sequence
 

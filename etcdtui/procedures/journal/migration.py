@@ -3,8 +3,6 @@
 Schema 1 stored a run's decision as a map of strings, some of them JSON. The files are never rewritten.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Decide which runs belong to a cluster, even if they were recorded under a name that several shared."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Iterator, Mapping

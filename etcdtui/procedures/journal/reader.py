@@ -1,7 +1,5 @@
 """Read the journal: runs, their steps, and whether they are still running."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -5,8 +5,6 @@ The file is left as it is.
 A decision's field that names a host belongs in ``HOST_FIELDS``, so that it is renamed too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The journal of a cluster that was opened with --ssh."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial

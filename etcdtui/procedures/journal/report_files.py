@@ -1,7 +1,5 @@
 """Save text for people in the state directory: incident reports, plans and other reports."""
 
-from __future__ import annotations
-
 import os
 import re
 import time

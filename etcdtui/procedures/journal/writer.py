@@ -4,8 +4,6 @@ A line is on disk before the command that it announces runs. Wherever the progra
 shows how far it got. An incomplete last line is skipped when reading.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import json

@@ -1,7 +1,5 @@
 """Waits until a node that a script has prepared has rebooted and is back. It changes nothing."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command

@@ -1,7 +1,5 @@
 """The parameters of one node's reboot."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Refuses a maintenance without planning it if the member is already down or quorum is lost. No I/O."""
 
-from __future__ import annotations
-
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster

@@ -1,7 +1,5 @@
 """The checks of one node's turn: whether it may go down, whether it has rebooted, and whether it is back."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection
 from dataclasses import dataclass, field, replace

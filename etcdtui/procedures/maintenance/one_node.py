@@ -3,8 +3,6 @@
 While the run waits, it reports at once if another member becomes unhealthy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial

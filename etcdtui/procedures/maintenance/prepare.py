@@ -1,7 +1,5 @@
 """Does what one node needs for a yes, for a script that then reboots it. The node stays reserved."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

@@ -7,8 +7,6 @@ order, so that one of two competing runs wins.
 It is not the lock of a run: it outlasts its process, ends by itself, and holds back no repair.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.advice_text import Advice

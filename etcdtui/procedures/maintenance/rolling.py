@@ -3,8 +3,6 @@
 The user reboots each node, or else a command of theirs does.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The steps of one node's turn, which all plans of a maintenance share."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,7 +1,5 @@
 """What the plans share that go on without a user: their refusal, their backup and their leadership moves."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError, NotAllowed

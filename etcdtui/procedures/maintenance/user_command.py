@@ -5,8 +5,6 @@ it has ended and the host is seen not to have rebooted. ``ssh … reboot`` often
 so the exit code only determines how long to wait for that.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import Enum
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Comparison of the voters' key hashes at the lowest revision that all of them have."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Protocol
 

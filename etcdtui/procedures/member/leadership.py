@@ -1,7 +1,5 @@
 """Transfers leadership to another member, as a procedure of its own or as a step of other procedures."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import ClassVar

@@ -4,8 +4,6 @@ Only requests that were shown are approved. Later ones are shown in the next rou
 serving certificate of a node that the user has admitted in the same run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial

@@ -1,7 +1,5 @@
 """Plan for approving certificate requests of known nodes, as a step of a restore or by itself."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Conditions on the etcd operator's status that a procedure can require before it counts as done."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any

@@ -8,8 +8,6 @@ compared.
 A goal must also hold for ``STEADY_SECONDS``, unless it rules out another revision.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The addresses and ports that the cluster assigns, and on which its clients depend. No I/O."""
 
-from __future__ import annotations
-
 from etcdtui.openshift.json_values import dicts_at, text_at, value_at
 from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref
 from etcdtui.procedures.recover.service_addresses import list_node_ports

@@ -1,7 +1,5 @@
 """Chooses the backup to read objects from when the user names none: the one that a restore would propose."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key

@@ -1,7 +1,5 @@
 """Kubernetes's rules for binding a claim to the volume that it names. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.openshift.json_values import text_at, value_at

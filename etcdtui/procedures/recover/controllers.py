@@ -3,8 +3,6 @@
 If an owner was never deleted, what it no longer creates is skipped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at, value_at

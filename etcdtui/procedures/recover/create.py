@@ -1,7 +1,5 @@
 """Creates one object of a backup through the API, unless its name is taken or its data is missing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

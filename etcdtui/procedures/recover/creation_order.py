@@ -1,7 +1,5 @@
 """The order in which a recovery creates objects."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from etcdtui.procedures.recover.decision import RecoveryStage

@@ -1,7 +1,5 @@
 """What a recovery does with each object. This is stored in the journal, so it holds names, never bodies."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Decides what to do with each object in a backup, by comparing it with the cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.errors import Forbidden, UnexpectedOutput, Unreachable

@@ -1,7 +1,5 @@
 """The end of a recovery: wait for controllers, restore owners, and report how every object ended."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from functools import partial

@@ -1,7 +1,5 @@
 """Finds objects of any kind in the running cluster, using API discovery."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 from urllib.parse import quote
 

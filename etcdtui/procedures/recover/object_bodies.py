@@ -1,7 +1,5 @@
 """Prepares an object from a backup to be created again, by removing its outdated fields. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """What an object's own kind and contents say about recovering it. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

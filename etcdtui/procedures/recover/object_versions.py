@@ -1,7 +1,5 @@
 """Reads one object from a local backup and from the running cluster. Every function blocks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

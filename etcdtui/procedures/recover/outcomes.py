@@ -1,7 +1,5 @@
 """How each object of a recovery ended, and whether the recovery is complete. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum

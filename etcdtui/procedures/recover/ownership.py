@@ -4,8 +4,6 @@ Server-side apply, which Helm uses, refuses to change fields that another manage
 ``managedFields`` when it creates an object, so they are patched in afterwards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Plans the recovery of a namespace, or of single objects, from a backup."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Checks which objects of a recovery are in the cluster, under their own names or as replacements."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 

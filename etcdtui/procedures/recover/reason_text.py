@@ -1,7 +1,5 @@
 """What to tell the user about an object of a recovery: what happens to it, and what to do about that."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Describes how a recovery ended, with every object in one group."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

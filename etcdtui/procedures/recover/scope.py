@@ -1,7 +1,5 @@
 """The objects that a recovery is about, and how they own each other in the backup. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Reads the objects that a request selects from a backup, with those that they are related to."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path

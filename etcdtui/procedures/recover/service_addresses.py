@@ -1,7 +1,5 @@
 """Lets a Service keep those of its addresses and ports that are still free. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from copy import deepcopy
 

@@ -1,7 +1,5 @@
 """The steps of a recovery. Object bodies are kept only in memory, so a resumed run reads the backup again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Describes a recovery plan, as briefly for thousands of objects as for ten."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 

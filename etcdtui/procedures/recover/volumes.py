@@ -1,7 +1,5 @@
 """Whether a claim can get its data back, and which workloads need that data. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """An optional backup before a repair that rewrites data, if one can be taken and there is no recent one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.procedures.backup.decision import BackupDecision

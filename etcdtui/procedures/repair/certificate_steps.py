@@ -1,7 +1,5 @@
 """Has the etcd operator renew a member's certificates: deletes their secrets and waits for the rollout."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Corrects a host's clock using chrony on that host."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand

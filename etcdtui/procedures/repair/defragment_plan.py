@@ -4,8 +4,6 @@ The run waits up to 90 s for a member that restarts. It stops if the API stays s
 go unnoticed. Without SSH, etcdctl runs in etcd's pod, and debug pods only take the lock.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import ClassVar
 

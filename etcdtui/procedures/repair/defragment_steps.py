@@ -1,7 +1,5 @@
 """Defragments members one at a time. The next starts once the previous one has caught up."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 

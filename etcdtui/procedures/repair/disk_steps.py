@@ -1,7 +1,5 @@
 """Frees a full disk: deletes etcdtui's superseded data, and lists other large directories."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The checks before a member is repaired, and the check that it has caught up afterwards."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal

@@ -1,7 +1,5 @@
 """The parameters of a member's repair, as stored in its record."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Plans a member's repair: probes the member from every host, then chooses the repair for the cause."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import ClassVar
 

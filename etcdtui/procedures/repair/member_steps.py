@@ -1,7 +1,5 @@
 """The repair for each cause, and the final check that the member has caught up."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

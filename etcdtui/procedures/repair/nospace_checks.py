@@ -1,7 +1,5 @@
 """The checks of the NOSPACE repair: alarms, quota, compaction and a test write."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 

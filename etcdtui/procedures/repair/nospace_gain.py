@@ -3,8 +3,6 @@
 It is measured during planning or, if that takes too long, by a step of the run.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Ends a repair's wait when its own cause is gone, but another problem keeps the member from recovering."""
 
-from __future__ import annotations
-
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster

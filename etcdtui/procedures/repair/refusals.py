@@ -1,7 +1,5 @@
 """Refusals that apply to every repair, whatever its cause."""
 
-from __future__ import annotations
-
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.topology import find_external_manager

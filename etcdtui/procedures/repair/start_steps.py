@@ -1,7 +1,5 @@
 """Repairs that get etcd started: start the kubelet, stop a hung container, move the manifest back."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand

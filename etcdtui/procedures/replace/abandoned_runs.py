@@ -7,8 +7,6 @@ it is abandoned, another machine may count the node that an exchange has added t
 therefore states its size, and names :retire.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import takewhile

@@ -4,8 +4,6 @@ Before the removal: it is still the planned member, it is down, and it may be re
 lists it any more.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 

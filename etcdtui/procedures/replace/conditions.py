@@ -5,8 +5,6 @@ Machine, it goes on, except on bare metal. Any other change of the member list s
 voter is asked about before the next step that depends on the other members.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

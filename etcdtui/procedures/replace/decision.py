@@ -1,7 +1,5 @@
 """Decisions of a replacement plan, as stored in its record, and values derived from them."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

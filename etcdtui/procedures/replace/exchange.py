@@ -1,7 +1,5 @@
 """The steps and checks that retire a healthy member once its successor votes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -4,8 +4,6 @@ The journal records that the guard will be turned off before that happens, so ne
 hide it. Only the API shows a guard that somebody else turned off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar

@@ -1,7 +1,5 @@
 """Names hosts for a person who must touch one. A BareMetalHost may be named like another node."""
 
-from __future__ import annotations
-
 from etcdtui.openshift.bare_metal.fields import get_bmc_hostname
 from etcdtui.procedures.replace.bare_metal.decision import OldHost
 from etcdtui.procedures.replace.decision import ReplaceDecision

@@ -1,7 +1,5 @@
 """Finds what is left of a control plane node, and what exists of its successor. No I/O."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace

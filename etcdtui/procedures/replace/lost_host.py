@@ -3,8 +3,6 @@
 A Node that it registers would lift the quorum guard, and then go with its Machine.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult

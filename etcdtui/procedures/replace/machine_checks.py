@@ -1,7 +1,5 @@
 """Checks of the control plane's Machines, which other people and a machine set may change at any time."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, ShellCommand, punctuate
 from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult

@@ -4,8 +4,6 @@ With an active machine set, one plan replaces all nodes that are down, because t
 any Machine has lost its Node. Their successors join in any order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

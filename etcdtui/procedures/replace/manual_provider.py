@@ -1,7 +1,5 @@
 """Provides a host that the user installs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

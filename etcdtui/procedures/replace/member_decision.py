@@ -1,7 +1,5 @@
 """Decides how one node is replaced: its case, its platform and the hosts that run the commands."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection
 from contextlib import suppress

@@ -5,8 +5,6 @@ without a voter, and so does the drain of an update. Once the last of those Node
 the voters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The part of a replacement that depends on the platform: how a host is retired and provided."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Finds the provider for a decision."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from etcdtui.procedures.engine.procedure import Step

@@ -4,8 +4,6 @@ A learner's pod is Ready without a vote, so the rollout goes on to restart the v
 The run may be at any step or question by then, which is why this is a watch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Summary lines and reasons of a replacement plan."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 ``inventory`` finds what is there, ``survey`` decides what is left to do, and ``step_order`` makes the steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

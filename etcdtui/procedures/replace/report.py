@@ -1,7 +1,5 @@
 """Final report of a replacement: lines of Markdown, and a summary sentence."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 

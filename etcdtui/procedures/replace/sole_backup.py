@@ -1,7 +1,5 @@
 """Says which backup may be lost with a replaced host, in the plan and in its questions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 

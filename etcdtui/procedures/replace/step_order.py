@@ -1,7 +1,5 @@
 """Orders the steps of a replacement. A decision names only what is left to do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise, product, takewhile

@@ -1,7 +1,5 @@
 """Facts for a replacement plan: the applicable case, and the platform according to the API."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Words the obstacles of a replacement for the mark and the plan. The rules are in ``model/obstacles``."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """How long the steps of recorded runs took, which is the evidence for how long they will take again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise

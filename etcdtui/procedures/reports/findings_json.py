@@ -1,7 +1,5 @@
 """Findings and next steps in the format of the manual's json page, for commands and archives. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdtui.advice_text import find_runnable_command, list_commands

@@ -1,7 +1,5 @@
 """Writes the incident report: one page of Markdown without secrets. This module does no I/O."""
 
-from __future__ import annotations
-
 import math
 import re
 import time

@@ -1,7 +1,5 @@
 """Picks the last incident from the history, and tells its causes from what followed them."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Sequence

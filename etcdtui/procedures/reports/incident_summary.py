@@ -1,7 +1,5 @@
 """The sentences with which the incident report starts. What was not seen is unknown, and never "none"."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Marks for the log view that show when etcdtui's own procedures ran."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcdtui.model.logs.entries import LogEntry, LogEvent, make_mark

@@ -1,7 +1,5 @@
 """A recorded run as its plan showed it: the same steps and numbers, each with its time and result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 

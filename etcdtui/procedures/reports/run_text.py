@@ -1,7 +1,5 @@
 """Format runs as lines for people, as ``etcdtui journal`` prints them. Untrusted text is sanitised."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import time

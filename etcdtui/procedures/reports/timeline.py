@@ -1,7 +1,5 @@
 """The record of when findings appeared and cleared, for the dashboard's events and the incident report."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The risks that the user must accept, by typing a phrase, before a backup is restored. No I/O."""
 
-from __future__ import annotations
-
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.origin import OriginVerdict, identify_origin

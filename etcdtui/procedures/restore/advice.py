@@ -1,7 +1,5 @@
 """Gives the advice on a restore from a survey, with the survivor that a plan would choose. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

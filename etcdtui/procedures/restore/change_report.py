@@ -3,8 +3,6 @@
 The report uses only the run's record, so it works even when no host responds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace

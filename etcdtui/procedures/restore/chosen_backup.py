@@ -1,7 +1,5 @@
 """The backup that a running restore uses. One that was never verified is fully known only later."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

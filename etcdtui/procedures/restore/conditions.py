@@ -1,7 +1,5 @@
 """What must hold during which steps of a restore. The engine checks it before every question and change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """The parameters of a restore, as stored in its record, and values derived from them."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass, field

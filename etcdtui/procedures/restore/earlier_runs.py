@@ -1,7 +1,5 @@
 """Earlier restores in the journal of a cluster: unfinished ones, and those that were undone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import takewhile

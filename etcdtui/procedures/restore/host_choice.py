@@ -1,7 +1,5 @@
 """Chooses the recovery host of a restore, with the reasons for and against each host."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Asks for the obstacles of a restore on each host, and names the repair for each. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ A host is not off if its SSH port accepts or refuses a connection. A refusal by 
 nothing.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.errors import ConnectionRefused, EtcdTuiError, ForwardingRefused, TimedOut, Unreachable

@@ -1,7 +1,5 @@
 """The options for a restore: every backup and host, with its advantages or the reason against it. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

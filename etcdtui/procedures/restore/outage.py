@@ -1,7 +1,5 @@
 """How long a restore takes the API down: the plan's estimate, and what the run has measured."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence, Set
 from typing import Final

@@ -1,7 +1,5 @@
 """Phases of a restore: each is one line of the plan and groups several steps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final

@@ -1,7 +1,5 @@
 """Plans a restore from a backup, using the host's own cluster-restore.sh."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar

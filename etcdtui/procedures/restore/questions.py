@@ -1,7 +1,5 @@
 """The one question of a restore, which is about both the stop and the loss, and comes before the stop."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from etcdtui.procedures.engine.procedure import Gate, GateFactory, Step

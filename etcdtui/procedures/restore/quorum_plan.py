@@ -4,8 +4,6 @@ It uses the host's own quorum-restore.sh. Before OpenShift 4.18, which added tha
 database is restored with cluster-restore.sh, and the run is of the kind "restore".
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """The summary of an interrupted restore or undo, without what is already past."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.planning.outage import RESTART_OUTAGE_SECONDS, Outage

@@ -8,8 +8,6 @@ restore, so etcdtui sets that number once etcd has stopped. On 4.12 to 4.17, the
 that is too little, and before 4.12, the host's etcdutl raises the revision in a copy of the snapshot.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from fractions import Fraction

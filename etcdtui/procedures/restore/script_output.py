@@ -1,7 +1,5 @@
 """Parser for the output of cluster-restore.sh: its progress, and the cause of a failure."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ cluster-restore.sh and quorum-restore.sh wait indefinitely. The warning names th
 crictl line, and what the user can do.
 """
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, ShellCommand, fill_template
 from etcdtui.openshift import releases
 from etcdtui.openshift.containers import list_foreign_pods

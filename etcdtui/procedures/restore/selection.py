@@ -1,7 +1,5 @@
 """Selects the backup for a restore, and says what it would lose."""
 
-from __future__ import annotations
-
 import posixpath
 import time
 from dataclasses import replace

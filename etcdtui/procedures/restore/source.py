@@ -1,7 +1,5 @@
 """Where the data of a restore comes from. It is derived from the stored decision."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 

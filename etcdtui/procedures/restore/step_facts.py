@@ -1,7 +1,5 @@
 """What a restore has recorded of the data that it found, and of the etcd that it started."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

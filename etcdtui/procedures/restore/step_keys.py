@@ -1,7 +1,5 @@
 """The keys of the steps that other code of a restore refers to. They are stored, so they never change."""
 
-from __future__ import annotations
-
 from typing import Final
 
 # Preparation

@@ -4,8 +4,6 @@ A step declares what it moves on a host in ``changes``, using ``steps/moved_file
 those declarations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import chain, takewhile

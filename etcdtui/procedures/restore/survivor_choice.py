@@ -1,7 +1,5 @@
 """Chooses the member whose data the cluster continues with, and says what that loses. No I/O."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 

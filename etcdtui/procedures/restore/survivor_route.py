@@ -1,7 +1,5 @@
 """Decides how the cluster continues from a survivor: with quorum-restore.sh, or from its database. No I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.storage.surviving_data import Survivor

@@ -1,7 +1,5 @@
 """Formats restore advice and plans as lines of text, for the dashboard and the command line. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from etcdtui.model.planning.restore_advice import RestoreAdvice

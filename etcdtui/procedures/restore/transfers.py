@@ -5,8 +5,6 @@ without a result neither passes nor condemns a file. Only the full check is call
 on which etcd was not seen to run always gets it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Copy the restores and undos that other machines have finished into this machine's journal."""
 
-from __future__ import annotations
-
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.monitoring import Cluster

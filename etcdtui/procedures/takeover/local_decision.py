@@ -6,8 +6,6 @@ A restore then fetches its backup from a host, a replacement asks if only the fi
 and uploads to unknown stores are left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass, replace
 from typing import Any

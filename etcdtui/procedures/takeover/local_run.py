@@ -1,7 +1,5 @@
 """Turn a shared record into a plan and journal entries for this machine."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

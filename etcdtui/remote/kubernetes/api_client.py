@@ -3,8 +3,6 @@
 It is imported on first use, because everything else works without it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import threading

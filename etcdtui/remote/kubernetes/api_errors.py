@@ -3,8 +3,6 @@
 For a write, each error also says whether it was applied, was not applied, or is unconfirmed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

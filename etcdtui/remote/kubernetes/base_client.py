@@ -1,7 +1,5 @@
 """The requests to the Kubernetes API, in raw JSON, whichever transport carries them."""
 
-from __future__ import annotations
-
 import json
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 The Kubernetes library would give the program our keyboard and screen, and wait for it forever.
 """
 
-from __future__ import annotations
-
 import base64
 import io
 import json

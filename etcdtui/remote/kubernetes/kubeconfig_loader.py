@@ -5,8 +5,6 @@ the files differently than kubectl, ignore impersonation and proxy credentials, 
 program.
 """
 
-from __future__ import annotations
-
 import atexit
 import base64
 import contextlib

@@ -1,7 +1,5 @@
 """Corrections to a kubeconfig, so that the Kubernetes library understands it as kubectl does."""
 
-from __future__ import annotations
-
 import base64
 import re
 import ssl

@@ -1,7 +1,5 @@
 """Sizes as Kubernetes writes them."""
 
-from __future__ import annotations
-
 
 def parse_quantity(text: str) -> float:
     """Return the bytes of a size such as 1536Mi, or 0 if it is not one."""

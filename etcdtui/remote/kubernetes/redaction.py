@@ -4,8 +4,6 @@ Validation and webhooks quote the values that they reject, and the message goes 
 journal.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Choose the timeout of a first attempt. While an etcd member is frozen, every third API request hangs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 MIN_SHORT_TIMEOUT = 1.5  # seconds

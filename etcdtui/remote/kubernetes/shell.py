@@ -4,8 +4,6 @@ An exec for each command would cost a process of the container runtime, a connec
 with the whole script, several times a second while a job is followed.
 """
 
-from __future__ import annotations
-
 import secrets
 import shlex
 import time

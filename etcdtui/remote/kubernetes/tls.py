@@ -1,7 +1,5 @@
 """Make the Kubernetes library's connections use etcdtui's rules of trust. It has no option for them."""
 
-from __future__ import annotations
-
 import ssl
 from typing import Any
 

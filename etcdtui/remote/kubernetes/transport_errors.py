@@ -1,7 +1,5 @@
 """Convert the errors of a direct connection to the API into etcdtui's errors. This module does no I/O."""
 
-from __future__ import annotations
-
 import re
 import ssl
 

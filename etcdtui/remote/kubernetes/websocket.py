@@ -5,8 +5,6 @@ Here TLS calls never block and share one lock, so one thread can read while anot
 close the connection.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import select

@@ -1,7 +1,5 @@
 """Read the keys in OpenSSH certificates, and validate host certificates."""
 
-from __future__ import annotations
-
 import base64
 import time
 

@@ -1,7 +1,5 @@
 """Run one command over an SSH connection. Both outputs are drained, and every wait has a timeout."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """Combine etcdtui's configuration and the user's ssh_config into the SSH settings of a host."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re

@@ -1,7 +1,5 @@
 """Open an SSH connection: create its sockets, check the host key, and log in."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import logging

@@ -1,7 +1,5 @@
 """Check a presented host key against all the sources in ssh_config."""
 
-from __future__ import annotations
-
 import base64
 import subprocess
 

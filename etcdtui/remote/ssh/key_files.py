@@ -1,7 +1,5 @@
 """Read private keys, public keys and certificates from files, whichever program wrote them."""
 
-from __future__ import annotations
-
 import base64
 import io
 import re

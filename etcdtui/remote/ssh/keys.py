@@ -1,7 +1,5 @@
 """Collect the keys and certificates for a login from files and the ssh-agent, in OpenSSH's order."""
 
-from __future__ import annotations
-
 import copy
 import os
 import shlex

@@ -1,7 +1,5 @@
 """What etcdtui does with each keyword of ssh_config, as of OpenSSH 10.5 with Debian's and Apple's patches."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -5,8 +5,6 @@ Host keys are compared strictly, and only ``trust_host_key`` adds one.
 ``paramiko.HostKeys`` is not used, because it knows neither wildcards nor those two markers.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import errno

@@ -3,8 +3,6 @@
 sshd passes a command as one string to the account's shell, which may be sh, bash, zsh, tcsh or fish.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import lru_cache

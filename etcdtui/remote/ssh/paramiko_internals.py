@@ -1,7 +1,5 @@
 """Every use of paramiko's private API, each with its reason. Check them before upgrading paramiko."""
 
-from __future__ import annotations
-
 import queue
 import socket
 import threading

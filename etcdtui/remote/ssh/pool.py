@@ -3,8 +3,6 @@
 Connections are opened on demand, shared, and replaced when they break. The pool backs off after failures.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

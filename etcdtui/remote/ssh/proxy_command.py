@@ -1,7 +1,5 @@
 """The user's ProxyCommand as a socket."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -1,7 +1,5 @@
 """SSH login by public key."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import paramiko

@@ -1,7 +1,5 @@
 """Check host keys against RevokedHostKeys in ssh_config: a list of keys, or a KRL made by ssh-keygen."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import subprocess

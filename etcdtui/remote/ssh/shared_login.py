@@ -1,7 +1,5 @@
 """The way in for every login that only ``ssh`` can make: etcdtui shares a connection that the user opens."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -4,8 +4,6 @@ ssh's proxy mode would let paramiko use that connection, but ssh ends it if a cl
 being opened, or after one was refused.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import time

@@ -1,7 +1,5 @@
 """Read the user's ssh_config for one host through ``ssh -G``, which evaluates Include and Match."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re

@@ -1,7 +1,5 @@
 """Runner for commands on a host over SSH, with shared persistent connections."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

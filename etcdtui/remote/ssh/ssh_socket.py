@@ -1,7 +1,5 @@
 """A TCP socket that is tuned for the way in which paramiko and sshd use it."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from contextlib import suppress

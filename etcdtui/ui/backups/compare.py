@@ -1,7 +1,5 @@
 """Comparison of two backups, or a backup and the cluster: by namespace and kind, then by object."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence, Set
 from dataclasses import replace
 from typing import ClassVar

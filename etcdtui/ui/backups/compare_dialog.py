@@ -1,7 +1,5 @@
 """Dialog to choose what to compare a backup with: another local backup, or the live cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, ClassVar
 

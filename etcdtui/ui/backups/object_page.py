@@ -1,7 +1,5 @@
 """Page for one object of a backup: its YAML, and how it differs from the cluster or another backup."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """A preview of an object in a backup. Secret values are always masked."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from textual import getters

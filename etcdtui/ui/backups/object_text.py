@@ -1,7 +1,5 @@
 """Text for an object's page. Secret values are masked unless ``revealed`` is set, also in copied text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

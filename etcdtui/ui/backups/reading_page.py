@@ -1,7 +1,5 @@
 """Pages that read backups in the background, with progress, result and cancellation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Pages whose keys plan the recovery of objects from a backup."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """Search for an object in all backups, with its revision. Only local backups can be searched."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial

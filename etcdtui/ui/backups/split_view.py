@@ -1,7 +1,5 @@
 """A table with a second widget that follows its cursor, if the terminal has room for both."""
 
-from __future__ import annotations
-
 from textual import events
 from textual.containers import Container
 from textual.message import Message

@@ -1,7 +1,5 @@
 """Symbols and labels for backups. A symbol is always shown next to a word."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Pane with the backups of all locations."""
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterator

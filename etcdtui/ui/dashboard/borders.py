@@ -1,7 +1,5 @@
 """Texts in the borders of the panes: titles with tabs for the hidden panes, and clickable keys."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import lru_cache
 

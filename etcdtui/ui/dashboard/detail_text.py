@@ -1,7 +1,5 @@
 """The text of the detail pane for each kind of row, fitted to the size of the pane."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The text of the recent events."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Pane with the recent events. Enter shows what an event holds, or else opens the log at its time."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Pane with the findings, each as a problem and its next step. Enter shows the details."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache

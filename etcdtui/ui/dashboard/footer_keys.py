@@ -1,7 +1,5 @@
 """The keys that the dashboard offers for the selected row, with the recommended one first."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind

@@ -1,7 +1,5 @@
 """Header with the cluster's name, verdict and data age; banner for a critical problem."""
 
-from __future__ import annotations
-
 from etcdtui.model.assessment.headline import (
     describe_missing_checks,
     format_collection_time,

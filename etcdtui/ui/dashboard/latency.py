@@ -1,7 +1,5 @@
 """Pane with the latencies of all members, on one scale."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import inf
 from typing import ClassVar

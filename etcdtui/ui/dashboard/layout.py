@@ -4,8 +4,6 @@ Panes are admitted in a fixed order until one does not fit, so a larger terminal
 They are placed from the top in the order of their numbers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Pane with the member table."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import ClassVar, cast

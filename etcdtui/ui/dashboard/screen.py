@@ -1,7 +1,5 @@
 """The dashboard screen: header, banner, panes, and the running procedure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import ClassVar

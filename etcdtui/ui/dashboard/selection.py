@@ -1,7 +1,5 @@
 """What the dashboard's cursor is on. The detail pane and the footer follow it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.backups.locations import Backup

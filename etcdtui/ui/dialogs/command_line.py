@@ -1,7 +1,5 @@
 """The command line, opened by a colon."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

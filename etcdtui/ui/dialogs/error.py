@@ -1,7 +1,5 @@
 """Dialog with an error or a refusal, in full."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.app import ComposeResult

@@ -1,7 +1,5 @@
 """Dialog for unknown SSH host keys: the user compares the fingerprints, then types a word."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Dialog to choose an entry from a list."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Dialog that asks for a control plane node to connect to over SSH."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual import on

@@ -1,7 +1,5 @@
 """The command palette, opened by Ctrl+P."""
 
-from __future__ import annotations
-
 from textual.command import CommandPalette, SearchIcon
 
 

@@ -1,7 +1,5 @@
 """Dialog that is confirmed by typing a phrase."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Dialog with a question and a few answers. The first answer is the safe one and has the focus."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Dialog for a short reason, which is recorded."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Read-only page with details on one subject, updated while open."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Help page that lists all keys, generated from the bindings. The keys of the previous page come first."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, ClassVar
 

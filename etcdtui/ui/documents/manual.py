@@ -1,7 +1,5 @@
 """Manual pages on the screen: the list, the search, and single pages."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Renders a manual page in a single widget. One widget for each table cell would make it slow to open."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Base class of pages that run a query in the background, when opened and on r, and show the result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Text whose sections stand side by side when the screen is wide enough."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import combinations, pairwise, zip_longest
 

@@ -1,7 +1,5 @@
 """The table of members below a short text, on a screen that would otherwise be mostly empty."""
 
-from __future__ import annotations
-
 from etcdtui.ui.page import BOTTOM_ROWS, TextPage
 from etcdtui.ui.widgets.member_status import TABLE_FRAME_ROWS, MemberStatusBar
 

@@ -1,7 +1,5 @@
 """The axes of a graph: a value range that fits the data, and round values and times to label."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A grid of cells to draw on, and the tracing of lines as braille dots."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import groupby, pairwise

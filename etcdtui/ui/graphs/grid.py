@@ -3,8 +3,6 @@
 This module uses no widgets.
 """
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass, replace
 from math import ceil

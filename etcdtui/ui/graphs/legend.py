@@ -1,7 +1,5 @@
 """The heading of a graph: its title, and each member's name and latest value in the colour of its line."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import chain, takewhile

@@ -1,7 +1,5 @@
 """Pane with the graphs."""
 
-from __future__ import annotations
-
 from itertools import zip_longest
 from typing import ClassVar
 

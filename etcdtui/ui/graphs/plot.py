@@ -1,7 +1,5 @@
 """One graph as styled lines: axes, limits, events and a line for each member."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import lru_cache

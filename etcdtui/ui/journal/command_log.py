@@ -1,7 +1,5 @@
 """Screen with the commands run on the hosts, newest first: those that may change something, or all."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Page with one recorded run: the steps of its plan or, on a key, its raw records."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """A recorded run as styled text: the steps of its plan, each with its time and result."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Screen with past runs on this cluster, newest first, and the steps of the selected one."""
 
-from __future__ import annotations
-
 import time
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The log view inside the dashboard, where the keys of the shown member also work."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.binding import Binding, BindingType

@@ -1,7 +1,5 @@
 """Renders what is above the rows of the log view: the title, the histogram and the notices."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The pages above the log view: the full text of an entry, and the summary of the warnings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The scrolling list of the log view. Only the visible rows are parsed and rendered."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

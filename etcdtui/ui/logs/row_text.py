@@ -1,7 +1,5 @@
 """Renders the rows of the log view, and the preview and the full text of an entry."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

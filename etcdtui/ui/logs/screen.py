@@ -1,7 +1,5 @@
 """The log view: the members' logs merged by time, with a histogram, filters and a preview."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import ClassVar

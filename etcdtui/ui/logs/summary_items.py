@@ -1,7 +1,5 @@
 """The rows of the summary screen: episodes of harm, warnings and routine work, in one form."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.logs.digest import LogDigest, RoutineRow, describe_counts, describe_routine_event

@@ -1,7 +1,5 @@
 """An app that shows only the log view, so that saved logs can be read without a cluster."""
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections.abc import Callable

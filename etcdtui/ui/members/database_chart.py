@@ -1,7 +1,5 @@
 """One-line charts of a database: its share of the quota, and its size over the last days."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 
 from etcdtui.model.cluster.storage.database_growth import SECONDS_PER_DAY, DatabaseGrowth

@@ -1,7 +1,5 @@
 """Details of a member or a finding, as documents."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """A diagnosis as paragraphs: cause, next step, command to copy, then layers and evidence."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

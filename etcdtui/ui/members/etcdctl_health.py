@@ -1,7 +1,5 @@
 """Screen with the output of etcdctl endpoint health, as run by hand."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.text import format_short_duration, sanitize, sanitize_lines

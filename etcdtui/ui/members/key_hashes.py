@@ -1,7 +1,5 @@
 """Screen with the comparison of all members' key hashes, queried in the background."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.model.cluster.storage.key_hashes import HashComparison, HashResponse, HashVerdict

@@ -1,7 +1,5 @@
 """The page about a control plane node that has no member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """How the dashboard refers to a control plane node, which may have no member and no name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind

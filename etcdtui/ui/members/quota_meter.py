@@ -1,7 +1,5 @@
 """The share of its quota that a database uses, as a small meter for a table."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.measurements.quota import QUOTA_CRITICAL_FRACTION, QUOTA_WARNING_FRACTION
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 

@@ -1,7 +1,5 @@
 """Screen for one member. It shows the diagnosis as results arrive, and the details on request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from enum import Enum

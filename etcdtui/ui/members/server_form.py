@@ -1,7 +1,5 @@
 """The form that asks which bare-metal server takes a node's place."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, ClassVar

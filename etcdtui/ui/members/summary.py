@@ -1,7 +1,5 @@
 """A node's diagnosis for the dashboard. It uses only the view, which has probes of unhealthy members."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.guidance.next_step import NextStepKind

@@ -1,7 +1,5 @@
 """What a run has done so far, oldest first: each step with its command and its result."""
 
-from __future__ import annotations
-
 from etcdtui.etcd.stderr_causes import extract_zap_message
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step
 from etcdtui.procedures.states import StepState

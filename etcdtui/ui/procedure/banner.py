@@ -1,7 +1,5 @@
 """Title and banner of a procedure: a warning, a question, a failure, or the end."""
 
-from __future__ import annotations
-
 from etcdtui.procedures.engine.procedure import ManualTask
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import format_short_duration, sanitize

@@ -1,7 +1,5 @@
 """The commands that a run shows, each with who runs it and where."""
 
-from __future__ import annotations
-
 import shlex
 
 from etcdtui.advice_text import ShellCommand

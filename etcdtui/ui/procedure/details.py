@@ -1,7 +1,5 @@
 """Details page of steps: reason, host, exact command, effect of a cancellation, output."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Facts behind a decision, or the progress of a step: the lines between banner and step list."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rich.cells import cell_len

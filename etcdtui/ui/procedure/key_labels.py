@@ -1,7 +1,5 @@
 """What the keys of a run's page do at the moment."""
 
-from __future__ import annotations
-
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import GateKind, UserChoice
 from etcdtui.ui.procedure.run_state import DisplayedRun

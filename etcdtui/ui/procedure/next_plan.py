@@ -1,7 +1,5 @@
 """What follows a run: the cluster's first next step, and the command that opens its plan."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.advice_text import Advice, list_commands

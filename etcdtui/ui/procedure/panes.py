@@ -1,7 +1,5 @@
 """The two panes of a procedure: its steps, and beside or below them the output or the selected step."""
 
-from __future__ import annotations
-
 from textual import events
 from textual.containers import Container
 

@@ -1,7 +1,5 @@
 """The stages of a restore, from the first page to the run, as one line that marks the current one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Screen of a procedure: plan, questions, progress, end."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import ClassVar

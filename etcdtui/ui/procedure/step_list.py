@@ -1,7 +1,5 @@
 """The widget that lists the steps of a run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

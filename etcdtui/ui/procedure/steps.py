@@ -1,7 +1,5 @@
 """The steps of a run as a list: one entry for each phase."""
 
-from __future__ import annotations
-
 from rich.cells import cell_len
 
 from etcdtui.procedures.engine.phases import PlanPhase

@@ -1,7 +1,5 @@
 """Says what stays down if a run stops before its end."""
 
-from __future__ import annotations
-
 from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.states import Ending

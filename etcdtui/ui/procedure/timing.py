@@ -1,7 +1,5 @@
 """Progress and expected time of a run. An expectation comes only from a measured rate or an earlier run."""
 
-from __future__ import annotations
-
 from math import ceil
 
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step

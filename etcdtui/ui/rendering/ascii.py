@@ -1,7 +1,5 @@
 """Fallback for terminals without UTF-8: replaces every symbol by ASCII of the same width."""
 
-from __future__ import annotations
-
 import sys
 
 from rich.cells import get_character_cell_size

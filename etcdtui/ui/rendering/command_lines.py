@@ -1,7 +1,5 @@
 """Breaks a long command into lines that a shell joins again."""
 
-from __future__ import annotations
-
 import re
 
 from rich.cells import cell_len

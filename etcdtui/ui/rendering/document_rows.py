@@ -1,7 +1,5 @@
 """Rows of a document: a title on the left, text on the right."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcdtui.text import sanitize

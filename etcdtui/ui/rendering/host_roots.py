@@ -3,8 +3,6 @@
 This only affects what is drawn. The journal and copied commands have the whole paths.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

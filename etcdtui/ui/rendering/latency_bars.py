@@ -1,7 +1,5 @@
 """Latencies over time as one-line bar charts."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 
 from etcdtui.model.cluster.measurements.latency import LatencySeries

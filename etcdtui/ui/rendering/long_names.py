@@ -1,7 +1,5 @@
 """Shortens names that are too long for their column."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from functools import lru_cache

@@ -3,8 +3,6 @@
 A span is a text with a role; the theme (``Palette``) determines how a role looks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

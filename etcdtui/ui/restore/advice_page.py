@@ -1,7 +1,5 @@
 """First page of a restore: checks all hosts, then advises whether a restore is needed, with alternatives."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Second page of a restore: all known backups, newest first, with the data loss or refusal for each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """A list of choices, with the details of the selected one and other evidence in the space it leaves."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from textual.containers import Container

@@ -1,7 +1,5 @@
 """What the pages of a restore show in addition on a large screen. Nothing here queries the cluster."""
 
-from __future__ import annotations
-
 from etcdtui.model.findings.finding import URGENT_SEVERITIES
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import Procedure

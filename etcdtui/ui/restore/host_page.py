@@ -1,7 +1,5 @@
 """Third page of a restore: the possible hosts, each with its passed checks or why it cannot be used."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Texts of a restore's pages: survey progress, advice, backups, hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from etcdtui.errors import EtcdTuiError

@@ -1,7 +1,5 @@
 """The top of the explorer: the quota, the parts of the file, the growth, and what to delete."""
 
-from __future__ import annotations
-
 from itertools import accumulate, pairwise
 
 from etcdtui.model.cluster.storage.database_usage import SpaceUsage

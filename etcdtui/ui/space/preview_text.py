@@ -1,7 +1,5 @@
 """What a large terminal adds to the explorer: details of the selected row, and short lists of objects."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import islice, takewhile

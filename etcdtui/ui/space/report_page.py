@@ -1,7 +1,5 @@
 """The report of ``etcdtui space`` as a page, with the advice on what to delete."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.binding import BindingType

@@ -1,7 +1,5 @@
 """The rows of the explorer, their column titles, and the path above them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The screen of the explorer."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The widgets of the explorer: its list, the lines above it, and the preview."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial

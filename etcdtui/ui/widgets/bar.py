@@ -1,7 +1,5 @@
 """A widget of one or a few lines, as high as its content."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The terminal's clipboard."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from textual.screen import Screen

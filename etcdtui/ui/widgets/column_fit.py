@@ -1,7 +1,5 @@
 """Chooses the columns of a table and their widths. A wider table never has fewer columns."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

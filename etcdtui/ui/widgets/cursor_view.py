@@ -1,7 +1,5 @@
 """Base class of tables and lists, with a cursor that follows its entry when the entries move."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar

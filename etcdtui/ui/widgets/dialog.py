@@ -1,7 +1,5 @@
 """Common parts of dialogs: screen, frame, scrollable text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar
 

@@ -7,8 +7,6 @@ A key that has waited too long was meant for a screen that is long gone. It is d
 until the user pauses, because the rest of a word would act as commands.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import deque

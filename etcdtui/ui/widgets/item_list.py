@@ -1,7 +1,5 @@
 """A list whose items may take several lines."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

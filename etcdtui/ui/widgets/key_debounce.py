@@ -1,7 +1,5 @@
 """Dialogs that ignore keys until typing pauses, because they were meant for the previous screen."""
 
-from __future__ import annotations
-
 from textual import getters
 
 from etcdtui.ui.base import BaseApp

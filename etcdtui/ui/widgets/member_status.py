@@ -1,7 +1,5 @@
 """The live state of the members, shown below a procedure, the pages of a restore and short texts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rich.cells import cell_len

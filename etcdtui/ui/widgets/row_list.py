@@ -1,7 +1,5 @@
 """Base class of lists that can be very long. The cursor is an index, and only visible rows are rendered."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from rich.cells import cell_len, set_cell_size

@@ -1,7 +1,5 @@
 """The page that replaces a question while the terminal is too small to show it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from textual.content import Content

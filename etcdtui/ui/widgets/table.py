@@ -6,8 +6,6 @@ is short, the least important are dropped first, and the wide ones shrink.
 Textual's DataTable has no priorities, and blocks the screen for over a second with 5,000 rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar

@@ -1,7 +1,5 @@
 """Scrollable text."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from textual.binding import Binding, BindingType

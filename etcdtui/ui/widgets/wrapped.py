@@ -1,7 +1,5 @@
 """Paragraphs wrapped to the available width, with scrolling."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -16,8 +16,6 @@ average and the memory are the machine's, and even a healthy etcd waits for a co
 Only peer ports are delayed, and not their TCP handshake.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import json

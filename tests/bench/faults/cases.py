@@ -1,7 +1,5 @@
 """The faults. Each is injected on one host, and registers its cleanup on a stack."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

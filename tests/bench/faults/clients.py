@@ -1,7 +1,5 @@
 """Clients of etcd that generate ordinary or excessive load."""
 
-from __future__ import annotations
-
 import itertools
 import multiprocessing
 import random

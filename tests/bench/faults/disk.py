@@ -5,8 +5,6 @@ of input is the seconds that a flush takes from then on. The delay is below the 
 kernel's counters and every other writer meet the same slow device.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import mmap

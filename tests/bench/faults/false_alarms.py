@@ -4,8 +4,6 @@ warnings.
 It runs in its own process, so that it does not share the interpreter lock with the load.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from pathlib import Path

@@ -3,8 +3,6 @@
 All mounts are in namespaces of this process, and all helpers exit when their input ends, so nothing is left.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import subprocess

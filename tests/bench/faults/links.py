@@ -5,8 +5,6 @@ port that etcd listens on, and any process of it. Each line of input replaces th
 [port, port, seconds each way]. It runs until its input ends.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Scores the output of ``etcdtui diagnose --json`` against the injected fault."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

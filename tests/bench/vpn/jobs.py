@@ -1,7 +1,5 @@
 """Runs a job through a link, and notes the time and the bytes at each of its events."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

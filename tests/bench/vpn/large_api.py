@@ -1,7 +1,5 @@
 """A real API server beside a lab, with the lab's objects at the sizes that they have in OpenShift 4.18."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -3,8 +3,6 @@
 It runs in threads, so the measured program belongs in another process. Headers of packets are not counted.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 import threading

@@ -1,7 +1,5 @@
 """The bytes of an idle dashboard and the time of `status`, with 500 Nodes behind the slow link."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """How often a replacement and a restore start oc on a lab's hosts, by SSH alone."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

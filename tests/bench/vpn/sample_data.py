@@ -1,7 +1,5 @@
 """Fills a lab's database with objects that compress four to six times, as real ones do."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import random

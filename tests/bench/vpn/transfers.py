@@ -1,7 +1,5 @@
 """By SSH alone: a backup of 200 MB over a VPN and over a fast link, and a backup and a restore of 2 GB."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

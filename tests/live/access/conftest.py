@@ -1,7 +1,5 @@
 """Fixtures for the tests of access."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 

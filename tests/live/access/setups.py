@@ -1,7 +1,5 @@
 """A row of the table in which etcdtui is compared with a standard tool."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum

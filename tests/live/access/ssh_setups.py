@@ -1,7 +1,5 @@
 """Setups of OpenSSH's server, agent and ssh_config, which ``ssh`` and etcdtui both try."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

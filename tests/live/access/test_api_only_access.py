@@ -1,7 +1,5 @@
 """A control plane without SSH: monitored through etcd's pods, and changed through debug pods."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Jobs that outlive their connection: locally, through sshd, and on hosts with few tools."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -1,7 +1,5 @@
 """The API through the hosts' own oc, for a user whose login is absent, expired or cut off."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace

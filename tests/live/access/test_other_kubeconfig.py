@@ -1,7 +1,5 @@
 """The hosts of one lab with the kubeconfig of another, whose nodes have the same names."""
 
-from __future__ import annotations
-
 from contextlib import closing, contextmanager
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """etcdtui's writes to a running platform: objects through its API, and locks on its hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

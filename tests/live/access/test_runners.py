@@ -1,7 +1,5 @@
 """The contract of every Runner: local, OpenSSH's sshd, a paramiko server, and a pod in a lab."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

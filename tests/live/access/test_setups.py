@@ -1,7 +1,5 @@
 """etcdtui gets in where ssh and curl do, and is refused where they are. All servers are real."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

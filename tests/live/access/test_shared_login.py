@@ -1,7 +1,5 @@
 """A login that only ``ssh`` can make gets a step, and the step lets etcdtui in. ssh is real."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shlex

@@ -1,7 +1,5 @@
 """ssh_config and known_hosts: etcdtui logs in exactly where OpenSSH's client does."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

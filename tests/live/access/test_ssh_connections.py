@@ -1,7 +1,5 @@
 """SSH faults with a real sshd: keys, agents, jump hosts, and servers that are full, frozen or killed."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

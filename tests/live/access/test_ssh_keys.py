@@ -1,7 +1,5 @@
 """Keys, certificates and CAs: etcdtui treats them as OpenSSH's client does with the same ssh_config."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """SSH when threads interleave badly, as on a busy machine. Each test forces a particular order."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import threading

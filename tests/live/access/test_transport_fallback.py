@@ -1,7 +1,5 @@
 """A host whose SSH goes away is reached through the API, and over SSH again when that is back."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

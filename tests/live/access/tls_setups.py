@@ -1,7 +1,5 @@
 """Certificates and proxies, each tried with curl and with every HTTP client of etcdtui."""
 
-from __future__ import annotations
-
 import base64
 import os
 import shutil

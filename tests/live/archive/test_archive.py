@@ -1,7 +1,5 @@
 """The archive of `.ci/bundle`, on a bastion that has glibc 2.28 and a shell, but no Python."""
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -1,7 +1,5 @@
 """Backups of a real etcd over real SSH, with and without faults."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import secrets

@@ -1,7 +1,5 @@
 """Faults during a backup on a lab with real SSH. An incomplete backup is never reported as done."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The output and exit codes of the backup commands on a running lab. The cases depend on their order."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator

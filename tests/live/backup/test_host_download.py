@@ -1,7 +1,5 @@
 """Downloads from a real sshd: dropped connections, cancels, changed files, full disks and concurrent runs."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

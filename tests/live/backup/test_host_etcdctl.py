@@ -1,7 +1,5 @@
 """etcdctl in its container and on the host, beside OpenShift's backup script, which overwrites the latter."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

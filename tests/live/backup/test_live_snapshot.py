@@ -1,7 +1,5 @@
 """The keys of a real etcd, read from a streamed snapshot, and compared with an earlier one."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import AbstractContextManager

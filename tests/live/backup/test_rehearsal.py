@@ -1,7 +1,5 @@
 """Backups restored into a temporary etcd: good ones match their verification, and bad ones are refused."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

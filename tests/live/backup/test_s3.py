@@ -1,7 +1,5 @@
 """The store of kind s3, against moto's S3 server: over HTTP, over TLS, and behind servers that fail."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib

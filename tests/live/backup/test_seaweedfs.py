@@ -1,7 +1,5 @@
 """The store of kind s3 against SeaweedFS, which checks signatures and enforces bucket policies."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Three verified copies of a backup with nothing but a kubeconfig, on a lab without SSH."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

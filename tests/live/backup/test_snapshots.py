@@ -3,8 +3,6 @@
 Run as a program, this file creates the small snapshots in ``tests/data/snapshots``.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import http.client

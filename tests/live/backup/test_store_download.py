@@ -1,7 +1,5 @@
 """Downloads from real store servers that cut the connection, stall or send wrong data."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import threading

@@ -1,7 +1,5 @@
 """Stores with real servers: nginx with PUT, TLS and passwords, and a simulated Nexus with its REST API."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import threading

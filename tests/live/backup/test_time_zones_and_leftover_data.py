@@ -1,7 +1,5 @@
 """Hosts in another time zone, with old data that an earlier release left in etcd's directory."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An HTTPS store that refuses an upload at once, and closes the connection without reading the file."""
 
-from __future__ import annotations
-
 import http.server
 import ssl
 import threading

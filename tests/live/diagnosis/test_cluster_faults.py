@@ -3,8 +3,6 @@
 ``etcdtui status --json`` must report the same, with the matching exit code.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Monitoring adds no line to etcd's log. The kubelet keeps little of that log, and users need it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

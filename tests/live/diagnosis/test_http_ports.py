@@ -1,7 +1,5 @@
 """An update moves etcd's HTTP endpoint to a separate port, host by host. No member is unhealthy for that."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

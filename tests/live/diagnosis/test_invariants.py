@@ -1,7 +1,5 @@
 """Real clusters in which every member responds, but an invariant is violated."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import ssl

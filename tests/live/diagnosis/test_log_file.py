@@ -1,7 +1,5 @@
 """The log file of runs with real credentials records what happened and contains no credential."""
 
-from __future__ import annotations
-
 import base64
 import json
 from pathlib import Path

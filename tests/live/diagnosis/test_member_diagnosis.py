@@ -1,7 +1,5 @@
 """Faults are injected into a real cluster, and the diagnosis must name the cause of each."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Clusters as others set them up: login greetings, alarms, manual backups, and ssh_config by address."""
 
-from __future__ import annotations
-
 import getpass
 import json
 import re

@@ -1,7 +1,5 @@
 """The demo and a drill as a new user starts them. They leave nothing behind."""
 
-from __future__ import annotations
-
 import json
 import sys
 from contextlib import closing

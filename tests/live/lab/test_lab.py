@@ -1,7 +1,5 @@
 """Running labs: their hosts, their API, their faults and their shutdown."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Watches on the lab's API: events for changes in its etcd, and responses to outdated revisions."""
 
-from __future__ import annotations
-
 import base64
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Maintenance of a real member: the leader hands over, goes down and comes back."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Commands that the manual tells the user to run, taken from its own text and run on real etcd."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

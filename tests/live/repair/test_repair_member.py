@@ -1,7 +1,5 @@
 """Faulty members of a real cluster, each repaired according to its cause without losing a key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

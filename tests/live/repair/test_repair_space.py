@@ -1,7 +1,5 @@
 """Defragmentation and clearing the NOSPACE alarm on a real database, without losing a key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

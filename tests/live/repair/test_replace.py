@@ -1,7 +1,5 @@
 """Replacing, exchanging or only removing a member of a running control plane."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

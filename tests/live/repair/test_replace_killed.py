@@ -1,7 +1,5 @@
 """The process of a replacement is killed with SIGKILL, and the run is resumed."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A lab for each control plane topology that OpenShift has."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Stages 1 to 4 of the manual's first trial, with the page's own commands and the real dashboard."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

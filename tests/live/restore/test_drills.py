@@ -3,8 +3,6 @@
 The faults and procedures of the drills that are not played here have their own tests.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

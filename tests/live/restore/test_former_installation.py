@@ -1,7 +1,5 @@
 """A running control plane with a backup of the cluster that was installed at the same addresses before."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Recovers the namespace that the demo deletes, through the lab's API."""
 
-from __future__ import annotations
-
 import base64
 import json
 from pathlib import Path

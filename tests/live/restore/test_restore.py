@@ -1,7 +1,5 @@
 """A restore on a running control plane, from the advice to the final check."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from unittest import mock

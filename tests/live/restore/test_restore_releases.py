@@ -1,7 +1,5 @@
 """A restore with the script of each OpenShift release: the restored keys, and what watchers see."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

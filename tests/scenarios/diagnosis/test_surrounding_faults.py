@@ -1,7 +1,5 @@
 """Faults beside which every member votes get a cause and a step."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Maintenance, defragmentation and exchange agree on a member that may restart soon."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 from dataclasses import replace

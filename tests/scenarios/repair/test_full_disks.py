@@ -1,7 +1,5 @@
 """Advice, repairs and undos on hosts without a free byte."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Next steps, plans and conditions agree on a member that may fail or restart, and on unread sources."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 from dataclasses import replace

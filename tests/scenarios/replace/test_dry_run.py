@@ -1,7 +1,5 @@
 """etcdtui replace --dry-run on the simulated cluster."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 

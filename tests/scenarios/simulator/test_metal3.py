@@ -1,7 +1,5 @@
 """The simulated Machine controller and Metal3 punish the same mistakes as the real ones."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Take etcdtui's first next step until the simulated cluster is healthy, from many states."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections import defaultdict

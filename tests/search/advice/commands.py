@@ -3,8 +3,6 @@
 The attendant runs the plan, because the referee has to watch that.
 """
 
-from __future__ import annotations
-
 import shlex
 from contextlib import ExitStack, nullcontext
 from functools import cache, partial

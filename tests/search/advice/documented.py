@@ -1,7 +1,5 @@
 """The steps of the manual procedures in OpenShift's documentation, by what has happened after each."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The user who only ever takes the first next step."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.errors import EtcdTuiError

@@ -1,7 +1,5 @@
 """Replacements and exchanges whose steps were taken out of order, or went wrong."""
 
-from __future__ import annotations
-
 from etcdtui.lab.object_store import MACHINES
 from tests.search.advice.documented import (
     NEW_MACHINE,

@@ -1,7 +1,5 @@
 """Situations from public incident reports that no combination of ``MEMBER_FAULTS`` gives."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.lab.object_store import MACHINES, NODES

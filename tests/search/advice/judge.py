@@ -1,7 +1,5 @@
 """Compares etcdtui's advice with the true state of the cluster."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from etcdtui.guidance.next_step import NextStepKind

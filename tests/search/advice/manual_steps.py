@@ -1,7 +1,5 @@
 """What the user does for a manual step. It cures only the fault that its problem and its node name."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """The user who tries commands before reading any advice, and then does what the refusal says."""
 
-from __future__ import annotations
-
 import shlex
 
 from etcdtui.errors import NotAllowed, NothingToDo

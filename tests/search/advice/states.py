@@ -1,7 +1,5 @@
 """The states of the cluster in which the user first asks etcdtui for advice."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections.abc import Callable

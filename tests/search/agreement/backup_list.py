@@ -1,7 +1,5 @@
 """Which backups exist, and which is the newest? Every command and page must say what the files show."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from contextlib import ExitStack, contextmanager, suppress

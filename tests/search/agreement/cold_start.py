@@ -4,8 +4,6 @@ Only the monitor is replaced. The parser, the selection of a cluster from cluste
 command's function, its waits and its output are the real ones.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import shlex

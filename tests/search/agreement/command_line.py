@@ -1,7 +1,5 @@
 """Ask one question through every command and page, in many states, and show where the answers are wrong."""
 
-from __future__ import annotations
-
 import argparse
 
 from tests.search.advice.command_line import parse_pattern

@@ -3,8 +3,6 @@
 A placement such as ``own-here+packed-host`` lists them from the oldest to the newest.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

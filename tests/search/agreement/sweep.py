@@ -3,8 +3,6 @@
 A case is named ``QUESTION:STATE@PLACEMENT``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

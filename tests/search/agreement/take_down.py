@@ -1,7 +1,5 @@
 """May this node go down? Every command and page must say what ``etcdtui maintenance`` says, and be right."""
 
-from __future__ import annotations
-
 import json
 import re
 

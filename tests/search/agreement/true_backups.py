@@ -1,7 +1,5 @@
 """The backups that really exist, read from the files without any of etcdtui's rules."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """The clusters.toml and the kubeconfig of a user whose oc is logged in to prod, the simulated cluster."""
 
-from __future__ import annotations
-
 import json
 
 from etcdtui.config.user import get_config_path

@@ -1,7 +1,5 @@
 """From the owner's departure until somebody has dealt with what was left."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from etcdtui.errors import EtcdTuiError

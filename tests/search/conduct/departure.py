@@ -1,7 +1,5 @@
 """The owner who attends a run up to a point, and then goes away."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.lock import LOCK_REFRESH_INTERVAL
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.finished import Finished

@@ -1,7 +1,5 @@
 """Draws the user's conduct from a random stream of its own."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

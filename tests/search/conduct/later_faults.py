@@ -1,7 +1,5 @@
 """Emergencies that have nothing to do with the open run. Without a run, etcdtui has a cure for each."""
 
-from __future__ import annotations
-
 from etcdtui.model.diagnosis.causes import Cause
 from tests.search import truth
 from tests.search.case import LaterFault

@@ -1,7 +1,5 @@
 """What is true of a run that its owner has left, and the harm that it must not do later."""
 
-from __future__ import annotations
-
 import copy
 
 from etcdtui.guidance.next_step import NextStepKind

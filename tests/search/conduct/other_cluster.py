@@ -1,7 +1,5 @@
 """A second, healthy cluster with the same node names, to which only the user's kubeconfig leads."""
 
-from __future__ import annotations
-
 from functools import partial
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """The owner or a colleague, who finds the cluster later and does what etcdtui advises."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from etcdtui.errors import EtcdTuiError

@@ -1,7 +1,5 @@
 """Which sources are withheld in a state, and from which command."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Withhold etcdtui's sources in many states of the simulated cluster, and check that it gets no bolder."""
 
-from __future__ import annotations
-
 import argparse
 from collections import Counter, defaultdict
 from functools import partial

@@ -1,7 +1,5 @@
 """What a new process of etcdtui says about a snapshot, after it has waited as the real commands do."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field, replace
 from enum import StrEnum

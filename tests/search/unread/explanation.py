@@ -1,7 +1,5 @@
 """Shows one case: the true state, and what etcdtui says with and without the sources."""
 
-from __future__ import annotations
-
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.unread_sources import describe_unread_sources

@@ -1,7 +1,5 @@
 """The moments of a running procedure, as a colleague without its journal would find them."""
 
-from __future__ import annotations
-
 from etcdtui.errors import EtcdTuiError
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, CSRS, MACHINES, NODES
 from etcdtui.procedures.engine.events import StepChanged

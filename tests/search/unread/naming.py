@@ -1,7 +1,5 @@
 """Whether etcdtui says that it has not read a withheld source."""
 
-from __future__ import annotations
-
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform_facts import ApiPart

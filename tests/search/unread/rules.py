@@ -1,7 +1,5 @@
 """Compares an answer without some sources with the answer that has them all, and with the true state."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """The states in which sources are withheld. A scene is simulated once, and gives one or more of them."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.procedures.backup.backup_plan import BackupRequest

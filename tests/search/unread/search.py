@@ -1,7 +1,5 @@
 """Runs the cases of a scene."""
 
-from __future__ import annotations
-
 import logging
 from collections import Counter
 from contextlib import contextmanager

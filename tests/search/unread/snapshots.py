@@ -1,7 +1,5 @@
 """A state of the cluster in which nothing happens any more, so that all cases see the same truth."""
 
-from __future__ import annotations
-
 import copy
 from contextlib import contextmanager
 from dataclasses import is_dataclass

@@ -1,7 +1,5 @@
 """Rule 2: a next step that changes something is still right in the true state."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.guidance.next_step import NextStepKind

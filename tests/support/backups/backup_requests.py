@@ -1,7 +1,5 @@
 """Turns a backup request into a plan, for a healthy cluster with the given stores."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.cluster.view import ClusterView

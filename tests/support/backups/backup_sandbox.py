@@ -1,7 +1,5 @@
 """A sandbox that runs the backup procedure on real files, with directories as hosts and stores."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 from collections.abc import Callable

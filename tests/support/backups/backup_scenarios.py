@@ -1,7 +1,5 @@
 """Backup plans, cluster views and scripted host output for tests of the backup procedure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

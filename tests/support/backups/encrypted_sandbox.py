@@ -1,7 +1,5 @@
 """A backup sandbox whose store receives age-encrypted copies. Importing it skips the tests without pyrage."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Builders for in-memory backup copies, their manifests, and cluster views that list them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

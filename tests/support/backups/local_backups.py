@@ -1,7 +1,5 @@
 """Local backups for tests: recorded snapshots in directories, with their manifests."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import stat

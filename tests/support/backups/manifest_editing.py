@@ -1,7 +1,5 @@
 """Edits the manifest file of a local backup, so that it no longer matches the backup's files."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

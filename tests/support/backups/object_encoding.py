@@ -1,7 +1,5 @@
 """Encodes an object as the API server would store it, for samples. No defaults or zero values are added."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode
 from datetime import datetime, timedelta

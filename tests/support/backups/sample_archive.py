@@ -1,7 +1,5 @@
 """Builds static pod resources archives like those of cluster-backup.sh, intact or with chosen defects."""
 
-from __future__ import annotations
-
 import io
 import random
 import tarfile

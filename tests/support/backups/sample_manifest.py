@@ -1,7 +1,5 @@
 """A backup manifest with every field filled in."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from etcdtui.model.backups.manifest import Manifest, ManifestFile, RecordedCopy

@@ -1,7 +1,5 @@
 """Snapshot files for tests: small real ones, and functions that modify them."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 import struct

@@ -4,8 +4,6 @@ Their pages are those of a real database (see ``etcd.snapshot.bbolt``), as etcd 
 list.
 """
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Cluster views in which two members are called masternode3: a former one and its replacement."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdtui.model.cluster.platform import NodeFacts

@@ -1,7 +1,5 @@
 """Makes a view from the declared types alone, so that it has a value in every field, also in a new one."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Mapping

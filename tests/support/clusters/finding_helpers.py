@@ -1,7 +1,5 @@
 """Collects the findings of a cluster view, and provides views that trigger most of the rules."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

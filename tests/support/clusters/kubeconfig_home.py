@@ -1,7 +1,5 @@
 """A temporary home directory with kubeconfig files for two clusters, prod and test."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster view that is ready for node maintenance, with stable operators and a recent verified backup."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Prints a view as etcdctl 3.6 and oc do in a terminal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from etcdtui.model.cluster.view import ClusterView, EndpointView

@@ -1,7 +1,5 @@
 """Builders for what a cluster can be recovered from: the surviving data of a member, and backups."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 from datetime import UTC, datetime

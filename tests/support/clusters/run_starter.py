@@ -1,7 +1,5 @@
 """A fake terminal and a run starter for tests that run a procedure from the command line."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Callable
 from pathlib import Path

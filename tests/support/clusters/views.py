@@ -1,7 +1,5 @@
 """Builders for cluster views: a healthy three-member cluster, and members in various failed states."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import permutations
 

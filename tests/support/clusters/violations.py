@@ -1,7 +1,5 @@
 """Views of a cluster whose members all respond, but in which one invariant is violated."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.cluster.invariants.observations import (

@@ -1,7 +1,5 @@
 """Runs etcdtui in a separate process with its own state and data directory."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

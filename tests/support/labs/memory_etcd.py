@@ -1,7 +1,5 @@
 """An etcd in memory, with the ranges and transactions of the JSON gateway that the lab's samples need."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterable
 from typing import Any

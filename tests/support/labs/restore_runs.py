@@ -1,7 +1,5 @@
 """Helpers for restores on a lab: a run with automatic answers, a backup, a plan, and access to the keys."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import count
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A running ssh-agent as a fixture, and a helper that adds keys to it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

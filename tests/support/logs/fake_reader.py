@@ -1,7 +1,5 @@
 """A log reader that serves given lines."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from etcdtui.etcd.logs.parser import LogParser

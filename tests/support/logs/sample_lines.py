@@ -1,7 +1,5 @@
 """Invented log lines in etcd's format."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Iterator

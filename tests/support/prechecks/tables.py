@@ -1,7 +1,5 @@
 """A plan on the simulated cluster with its table of faults, and the faults that several tables use."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Fake cluster, jobs and user for tests of procedures. Unexpected commands fail."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, fields, replace

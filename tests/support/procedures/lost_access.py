@@ -1,7 +1,5 @@
 """The main jobs on the simulated cluster, the loss of a host or a store, and a user who takes advice."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

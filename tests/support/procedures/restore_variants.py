@@ -1,7 +1,5 @@
 """One plan for each variant of a restore, including a quorum restore and an undo."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

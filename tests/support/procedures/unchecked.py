@@ -1,7 +1,5 @@
 """Plans whose changes need no conditions, for tests of what happens without any."""
 
-from __future__ import annotations
-
 from dataclasses import fields
 from typing import Any
 

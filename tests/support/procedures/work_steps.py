@@ -1,7 +1,5 @@
 """A step that runs local work, for tests of the engine."""
 
-from __future__ import annotations
-
 from etcdtui.procedures.engine.procedure import (
     LocalWork,
     Step,

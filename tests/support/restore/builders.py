@@ -1,7 +1,5 @@
 """Builders for the backups, host reports, surveys and plans of a restore."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 from datetime import UTC, datetime

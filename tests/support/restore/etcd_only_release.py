@@ -1,7 +1,5 @@
 """Surveys, plans and hosts of OpenShift 4.18 and later, where a restore stops only etcd."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The responses of etcdctl on a restored member."""
 
-from __future__ import annotations
-
 import json
 
 from etcdtui.procedures.restore.decision import RestoreDecision

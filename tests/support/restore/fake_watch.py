@@ -1,7 +1,5 @@
 """A fake API that responds to watch requests."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A context and helpers for the last steps of a restore."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from etcdtui.guidance.check_result import CheckResult

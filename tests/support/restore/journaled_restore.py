@@ -1,7 +1,5 @@
 """A journal that contains a restore, and builders for its entries."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, cast
 

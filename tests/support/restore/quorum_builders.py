@@ -1,7 +1,5 @@
 """Builders for the survey, plan and decision of a quorum restore."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.storage.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout

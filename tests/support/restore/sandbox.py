@@ -1,7 +1,5 @@
 """Two hosts in local directories, on which the commands of a restore really run."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 from collections.abc import Iterator

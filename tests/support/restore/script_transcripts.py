@@ -1,7 +1,5 @@
 """The output of cluster-restore.sh at three stages of a run."""
 
-from __future__ import annotations
-
 OUTPUT_WHILE_STOPPING = """\
 {"hash":3582676845,"revision":38858,"totalKey":11627,"totalSize":89231360}
 ...stopping kube-apiserver-pod.yaml

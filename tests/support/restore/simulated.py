@@ -1,7 +1,5 @@
 """States of a simulated cluster before, during and after a restore, for the fixture ``simulate``."""
 
-from __future__ import annotations
-
 import functools
 from collections import Counter
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Views for the tests of the dashboard: diagnosed incidents, and a cluster with a lot to show."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Runs the app with a fake cluster and a fake clock."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable

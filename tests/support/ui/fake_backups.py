@@ -1,8 +1,6 @@
 """Backups in several locations for the user interface tests: local ones
 are real files, others only listings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import nullcontext
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Probe results of the third member of the fake cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.etcd.log_signatures import find_signatures

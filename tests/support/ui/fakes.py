@@ -1,7 +1,5 @@
 """Fake cluster and procedures for the user interface tests, with views of the real model."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The screen as text, compared with stored frames."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from textual.app import App

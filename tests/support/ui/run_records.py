@@ -1,7 +1,5 @@
 """Journal records for the pages that list runs."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs the timers of Textual in virtual time, so that neither they nor a slow machine delay a test."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Which etcd a rehearsal uses."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Finding the processes that were started, in order to stop them."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

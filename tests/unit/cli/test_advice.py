@@ -1,7 +1,5 @@
 """Advice on the command line names a command, never a key."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """The command line without a cluster: errors are plain messages, with exit codes of their own."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """The backup commands: their exit codes when a location is unreachable or a file cannot be written."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext

@@ -1,7 +1,5 @@
 """Procedures on the command line: the plan is shown first, and having nothing to do is not a failure."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Which backup a rehearsal uses, and the metrics that it writes for each outcome."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from dataclasses import replace

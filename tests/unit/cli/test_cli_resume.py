@@ -1,7 +1,5 @@
 """``etcdtui resume``: which run it continues, and what it prints when that is ambiguous."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """``etcdtui verify``: which local files it selects, what it compares them with, and its exit codes."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import shutil

@@ -1,7 +1,5 @@
 """A cluster has the same name however it is selected, and two clusters never share records."""
 
-from __future__ import annotations
-
 import argparse
 import base64
 

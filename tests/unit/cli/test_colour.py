@@ -1,7 +1,5 @@
 """The command line uses colour on a terminal, and nowhere else."""
 
-from __future__ import annotations
-
 import io
 import json
 import pty

@@ -1,7 +1,5 @@
 """``etcdtui completion``, tried in bash."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

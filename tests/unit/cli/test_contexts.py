@@ -1,7 +1,5 @@
 """Which clusters `:ctx` offers, and which command-line options apply to them."""
 
-from __future__ import annotations
-
 import argparse
 from dataclasses import replace
 from pathlib import Path

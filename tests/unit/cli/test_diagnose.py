@@ -1,7 +1,5 @@
 """The diagnose command prints what it knows at its deadline, and shows the evidence from a failing host."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import threading

@@ -1,7 +1,5 @@
 """Backups made by other tools: on a volume, in an archive, or only as a copy of etcd's database file."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

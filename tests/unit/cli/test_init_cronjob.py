@@ -1,7 +1,5 @@
 """The Kubernetes objects of init --cronjob are valid, and consistent with each other."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The last line of a headless run starts with "done" only if every step succeeded."""
 
-from __future__ import annotations
-
 import io
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``--log-file``: private, bounded, without repetitions and secrets."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The README and the manual: their format, their links, `etcdtui help`, and consistency with the program."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The search of the manual, and what its pages quote from the program."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """etcdtui restore --dry-run: what it prints, and its exit codes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """What a run prints to a terminal, with --verbose, and into a pipe."""
 
-from __future__ import annotations
-
 import io
 import re
 from dataclasses import replace

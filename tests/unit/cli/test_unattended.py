@@ -1,7 +1,5 @@
 """Unattended procedures: what they print, how their gates are answered, and how signals stop them."""
 
-from __future__ import annotations
-
 import errno
 import io
 import json

@@ -1,7 +1,5 @@
 """A wrong kubeconfig or context is a usage error, unless SSH leads to the cluster anyway."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

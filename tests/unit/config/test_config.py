@@ -1,7 +1,5 @@
 """clusters.toml: errors name the file, the key and the closest valid spelling."""
 
-from __future__ import annotations
-
 import os
 import threading
 from pathlib import Path

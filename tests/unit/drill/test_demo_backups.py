@@ -1,7 +1,5 @@
 """The backups that the demo and the drills take for themselves."""
 
-from __future__ import annotations
-
 import json
 import threading
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Drills: the catalogue, the debrief, and the collection of facts from the journal and the lab's status."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The demo's fault menu names the nodes that a fault affects, and the fault affects those."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from unittest.mock import Mock, patch

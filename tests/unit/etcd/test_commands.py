@@ -1,7 +1,5 @@
 """The etcdctl and openssl command lines: unquoted argument tuples that do not depend on the environment."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

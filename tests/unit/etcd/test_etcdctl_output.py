@@ -1,7 +1,5 @@
 """Parsing etcdctl's output, and finding the cause of a failure in standard error."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Incremental HTTP parsing, and the interpretation of recorded responses of etcd's gateway."""
 
-from __future__ import annotations
-
 import itertools
 import json
 

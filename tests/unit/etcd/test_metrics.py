@@ -1,7 +1,5 @@
 """Computing percentiles and rates from two scrapes of etcd's metrics."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

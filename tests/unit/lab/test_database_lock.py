@@ -1,7 +1,5 @@
 """The database lock with which the lab makes etcd hang during startup."""
 
-from __future__ import annotations
-
 import fcntl
 
 import pytest

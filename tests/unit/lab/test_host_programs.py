@@ -1,7 +1,5 @@
 """The lab takes its hosts' programs from the user's PATH, and does not start without them."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

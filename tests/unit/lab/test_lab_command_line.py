@@ -1,7 +1,5 @@
 """The lab's command line and its error messages, and the sample data and scripts that a lab starts with."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The lab's crictl: its shell fast path gives the same output as its Python implementation."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

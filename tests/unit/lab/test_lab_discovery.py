@@ -1,7 +1,5 @@
 """The member discovery that the lab's etcd pod runs before etcd starts, with stubs for etcd and etcdctl."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from dataclasses import dataclass

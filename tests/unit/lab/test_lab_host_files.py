@@ -1,7 +1,5 @@
 """The files of a lab host are where OpenShift's scripts and etcdtui expect them."""
 
-from __future__ import annotations
-
 import shutil
 import stat
 import subprocess

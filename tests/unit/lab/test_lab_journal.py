@@ -1,7 +1,5 @@
 """The lab's kubelet logs what it does, and the lab's journalctl serves that as etcdtui requests it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

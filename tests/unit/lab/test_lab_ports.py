@@ -1,7 +1,5 @@
 """Labs that start at the same moment never choose the same port."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """The lab's runaway controller."""
 
-from __future__ import annotations
-
 from etcdtui.lab import runaway
 from etcdtui.model.diagnosis.slowness.client_rules import FLOOD_WRITES_PER_SECOND
 

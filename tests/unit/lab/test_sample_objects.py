@@ -1,7 +1,5 @@
 """The lab's sample objects: their encoding, and how their workloads fit together."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The slow disk fault is refused on a machine where strace cannot delay flushes."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.errors import ConfigError

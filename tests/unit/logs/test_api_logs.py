@@ -1,7 +1,5 @@
 """Which logs are requested from the API, and what its answers mean."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """The real scripts and the reader, on this machine, with the lab's crictl and a log that the test writes."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

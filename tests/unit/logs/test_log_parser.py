@@ -1,7 +1,5 @@
 """Every format of line gives its time, level and message, and no line breaks the parser."""
 
-from __future__ import annotations
-
 import random
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """A followed log gives each line once, whatever happens to the host between two reads."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Merging, folding, filtering and counting of entries."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from itertools import islice

@@ -1,7 +1,5 @@
 """What routine work in the logs explains, and which episodes of harm remain."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

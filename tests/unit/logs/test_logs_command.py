@@ -1,7 +1,5 @@
 """``etcdtui logs --from`` on files, directories and a must-gather."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

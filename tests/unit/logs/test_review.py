@@ -1,7 +1,5 @@
 """The events and the verdict that the dashboard and status take from the logs."""
 
-from __future__ import annotations
-
 from etcdtui.etcd.logs.parser import LogParser
 from etcdtui.etcd.logs.review import review_log
 from etcdtui.monitoring.logs.overview import read_log_review

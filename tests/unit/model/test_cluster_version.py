@@ -1,7 +1,5 @@
 """The OpenShift cluster ID in a snapshot decides a backup's origin, regardless of addresses and manifests."""
 
-from __future__ import annotations
-
 import base64
 import json
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The model words its hints in the style of its view, whatever the style of the process is."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.guidance.current_hints import use_hint_style

@@ -1,7 +1,5 @@
 """The line-by-line diff of two texts."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """A reading keeps its last value and that value's age when its source fails."""
 
-from __future__ import annotations
-
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.readings import Reading
 

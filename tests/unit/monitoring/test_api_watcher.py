@@ -1,7 +1,5 @@
 """The API watcher reloads an expired login, and backs off when a login keeps failing."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

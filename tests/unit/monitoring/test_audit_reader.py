@@ -1,7 +1,5 @@
 """Audit logs are read through a loopback API server when the hosts have no SSH."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import subprocess

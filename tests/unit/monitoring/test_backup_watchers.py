@@ -1,7 +1,5 @@
 """Watchers for backups on this machine, in stores and on hosts. Each location fails independently."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The shared cluster state, query host selection, the saved inventory, and when a view is complete."""
 
-from __future__ import annotations
-
 import threading
 import time
 from dataclasses import replace

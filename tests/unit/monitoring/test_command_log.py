@@ -1,7 +1,5 @@
 """How the command log records commands, scripts and streams."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import count
 

@@ -1,7 +1,5 @@
 """Unhealthy members are probed for the view; findings and `status` then name the cause."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import replace
 from types import SimpleNamespace

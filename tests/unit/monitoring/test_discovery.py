@@ -1,7 +1,5 @@
 """Host discovery from the configuration, the API, the member list and the saved inventory."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The endpoint watcher with slow members, a slow quorum and a clock that jumps."""
 
-from __future__ import annotations
-
 import math
 import queue
 import threading

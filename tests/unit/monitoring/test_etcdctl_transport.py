@@ -1,7 +1,5 @@
 """Querying an endpoint with etcdctl, whose timings must not be mixed with those of a pipe."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """A closed HTTP port does not mean that etcd is down, so other transports are tried first."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from types import SimpleNamespace

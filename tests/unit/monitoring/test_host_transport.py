@@ -1,7 +1,5 @@
 """A host is reached via SSH if possible and otherwise via the API: when the transport switches."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 from collections.abc import Callable, Sequence

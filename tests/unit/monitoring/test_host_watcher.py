@@ -1,7 +1,5 @@
 """Reading a host's facts while its access method changes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """The time window of a member's metrics, and the history that is kept between runs of the program."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Endpoint readings are recorded in a bounded history of metrics and elections."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

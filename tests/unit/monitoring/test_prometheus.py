@@ -1,7 +1,5 @@
 """Parsing of Prometheus responses, and the Prometheus watcher. The queries are tested on the rig."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A lost quorum is reported only after two hosts have observed it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Race conditions between monitoring threads. Each test forces the worst ordering."""
 
-from __future__ import annotations
-
 import threading
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """A refresh waits for the API unless the API cannot answer."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from unittest.mock import Mock

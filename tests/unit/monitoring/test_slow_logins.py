@@ -1,7 +1,5 @@
 """A slow login or a lack of sessions is waited for and named, and never blamed on the cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from unittest.mock import Mock
 

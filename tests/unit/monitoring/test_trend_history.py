@@ -1,7 +1,5 @@
 """Disk usage history is sampled at intervals, survives restarts and is shared between processes."""
 
-from __future__ import annotations
-
 from etcdtui.monitoring.state_directory.trend_history import (
     DEFAULT_RETENTION_SECONDS,
     DEFAULT_SAMPLE_INTERVAL,

@@ -1,7 +1,5 @@
 """The script that inspects a host's API server, run by a real shell with openssl and stub programs."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

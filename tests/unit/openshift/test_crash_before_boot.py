@@ -1,7 +1,5 @@
 """The probe of a member tells a crash from a reboot by the log files that a boot has left."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

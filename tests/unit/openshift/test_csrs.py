@@ -1,7 +1,5 @@
 """Parsing of certificate signing requests, and which of them may be approved."""
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import warnings

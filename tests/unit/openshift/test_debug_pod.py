@@ -1,7 +1,5 @@
 """The debug pod has a valid manifest, and exits once nobody needs it but not while a job runs."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The script that collects evidence from a failing host, run by a real shell with stub programs."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Measuring a host's clock offset, regardless of network delay and script duration."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -2,8 +2,6 @@
 for API objects.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

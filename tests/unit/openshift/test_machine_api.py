@@ -1,7 +1,5 @@
 """Machine objects: finding a node's machine, describing its state and building a replacement."""
 
-from __future__ import annotations
-
 import copy
 import re
 from typing import Any

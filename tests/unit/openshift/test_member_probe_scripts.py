@@ -1,7 +1,5 @@
 """The member probe scripts, run by a real shell with stub programs, and the parsing of their output."""
 
-from __future__ import annotations
-
 import json
 import os
 import stat

@@ -1,7 +1,5 @@
 """The etcd operator's quorum guard, secrets and rollouts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

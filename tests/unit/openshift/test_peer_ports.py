@@ -1,7 +1,5 @@
 """The script that tries peer ports, run against sockets on this machine."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Which pending certificate requests are worth a finding."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

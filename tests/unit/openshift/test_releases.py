@@ -1,7 +1,5 @@
 """Releases are identified by their scripts and by ClusterVersion. Unknown releases are not guessed."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 

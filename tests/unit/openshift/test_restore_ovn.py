@@ -1,7 +1,5 @@
 """Restarting OVN-Kubernetes after a restore: which releases need it, and what runs on which node."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, cast
 

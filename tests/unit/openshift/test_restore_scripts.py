@@ -1,7 +1,5 @@
 """Recognising a host's restore script from its content."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

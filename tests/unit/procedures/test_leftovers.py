@@ -1,7 +1,5 @@
 """Old data in etcd's directory is reported and moved out, because a manual restore needs it empty."""
 
-from __future__ import annotations
-
 import socket
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Moving a manifest or a member's data aside, with real files."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

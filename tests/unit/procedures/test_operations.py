@@ -1,7 +1,5 @@
 """Operations on one cluster: listing runs, saving an incident, and planning a leadership transfer."""
 
-from __future__ import annotations
-
 import stat
 from pathlib import Path
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Validation of a background job's ID, directory and command."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.errors import ConfigError

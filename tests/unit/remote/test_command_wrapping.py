@@ -1,7 +1,5 @@
 """Wrappers that make a host stop a command itself, and that mark the start and end of its output."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

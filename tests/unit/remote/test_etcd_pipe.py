@@ -1,7 +1,5 @@
 """GatewayPipe over a scripted stream, and over openssl to a real etcd with mutual TLS."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -1,7 +1,5 @@
 """The etcdctl client sends the built commands unchanged, and reports every failure in the same way."""
 
-from __future__ import annotations
-
 import json
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """The scripts of a disk repair and of an undo, on a real file system without a free block or inode."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """Downloading from a host (this machine or a scripted fake), and writing local files safely."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

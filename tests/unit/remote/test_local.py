@@ -1,7 +1,5 @@
 """LocalRunner. Behaviour that all runners share is tested in tests/live."""
 
-from __future__ import annotations
-
 import signal
 import time
 

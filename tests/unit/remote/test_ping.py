@@ -1,7 +1,5 @@
 """A ping's echo process that exits once is restarted before the host counts as unreachable."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.errors import Unreachable

@@ -1,7 +1,5 @@
 """RunningDigest hashes a file and checks its SHA-256 trailer, for any chunk boundaries."""
 
-from __future__ import annotations
-
 import hashlib
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """SSH users and debug pods share a host's jobs and lock. These tests use real user IDs and need root."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import subprocess

@@ -1,7 +1,5 @@
 """Warnings from sudo, the locale and login banners are never reported as the cause of a failure."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.etcd.stderr_causes import find_cause, find_last_error_line

@@ -1,7 +1,5 @@
 """The host scripts on a real /var/tmp that is full or read-only."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

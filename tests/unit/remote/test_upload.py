@@ -1,7 +1,5 @@
 """A file that is uploaded to a host arrives completely or not at all."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from collections.abc import Sequence

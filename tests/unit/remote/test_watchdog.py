@@ -1,7 +1,5 @@
 """Watchdog timers fire when they are due, unless they are cancelled."""
 
-from __future__ import annotations
-
 import threading
 import time
 

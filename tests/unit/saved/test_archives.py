@@ -1,7 +1,5 @@
 """The limits of reading archives, and the reports of damage."""
 
-from __future__ import annotations
-
 import io
 import lzma
 import random

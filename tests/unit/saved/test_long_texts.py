@@ -1,7 +1,5 @@
 """A text above the limit is named with that limit, wherever it is."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import shutil

@@ -1,7 +1,5 @@
 """What saved files show when they lack etcd's answers, its log, its addresses or a second poll."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """A state that etcdctl and oc print gets the verdict and the findings that it has on a live cluster."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from itertools import combinations

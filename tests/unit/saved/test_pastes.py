@@ -1,7 +1,5 @@
 """What ``--from`` makes of pasted output of etcdctl and oc."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,7 +1,5 @@
 """Known messages in text that no reader takes, such as a ticket."""
 
-from __future__ import annotations
-
 import json
 import re
 

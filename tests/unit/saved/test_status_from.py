@@ -1,7 +1,5 @@
 """What ``status --from`` and ``diagnose --from`` conclude from a must-gather and from saved objects."""
 
-from __future__ import annotations
-
 import json
 import random
 import shutil

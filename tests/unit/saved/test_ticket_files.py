@@ -1,7 +1,5 @@
 """What ``--from`` makes of the files that people attach to a ticket."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

@@ -1,7 +1,5 @@
 """Every message of upstream's lists, pasted in the forms that it has in tickets."""
 
-from __future__ import annotations
-
 import json
 import re
 import textwrap

@@ -1,7 +1,5 @@
 """DirectoryStore, and the upload logic that all stores share."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import hashlib

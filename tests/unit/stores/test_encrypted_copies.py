@@ -2,8 +2,6 @@
 matches the store.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Encryption with age: round trips, invalid keys, and no partial output after a failure."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

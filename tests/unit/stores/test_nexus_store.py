@@ -1,7 +1,5 @@
 """URLs, logins and proxies of a Nexus store. tests/live/backup/test_stores.py tests it against a server."""
 
-from __future__ import annotations
-
 import os
 import sys
 import types

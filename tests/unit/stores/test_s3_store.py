@@ -1,7 +1,5 @@
 """S3 store settings that are rejected before any request. tests/live/backup/test_s3.py tests real servers."""
 
-from __future__ import annotations
-
 import importlib.util
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """S3 uploads with Object Lock, servers without the newer checksums, concurrent writers and lost responses."""
 
-from __future__ import annotations
-
 import hashlib
 from email.utils import formatdate
 from urllib.parse import parse_qs, unquote, urlsplit

@@ -1,7 +1,5 @@
 """Opening stores and backup locations from their configuration."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib.util
 import subprocess

@@ -4,8 +4,6 @@ Like the real checks, these miss absent secrets, duplicate MAC addresses and a f
 They were observed on the real CRDs and webhooks of 4.22.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

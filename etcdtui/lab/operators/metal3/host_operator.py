@@ -10,8 +10,6 @@ a rule names a function, older releases were read too. The durations and Ironic'
 - Nothing happens to a host that is paused, and one that the webhook rejects keeps its finalizer.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,7 +1,5 @@
 """The secrets of BareMetalHosts: who owns them, and when the garbage collector deletes them."""
 
-from __future__ import annotations
-
 import base64
 
 from etcdtui.lab.metadata import Document

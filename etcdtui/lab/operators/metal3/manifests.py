@@ -1,7 +1,5 @@
 """The objects of a bare-metal cluster, as its installer or administrator writes them."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

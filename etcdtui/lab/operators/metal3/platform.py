@@ -1,7 +1,5 @@
 """The bare-metal platform as a whole: what its installer leaves behind, and what people add to it."""
 
-from __future__ import annotations
-
 import enum
 
 from etcdtui.lab.metadata import Document

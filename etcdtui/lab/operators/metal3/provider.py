@@ -10,8 +10,6 @@ in release-4.12. In release-4.5 any host counts as provisioned, which is not sim
 - A deleted Machine waits until its host is deprovisioned, switched off if it is external, or gone.
 """
 
-from __future__ import annotations
-
 import random
 
 from etcdtui.lab.metadata import Document

@@ -1,7 +1,5 @@
 """The physical servers, and the record of what was done to them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

@@ -4,8 +4,6 @@ Source: machine-api-operator, ``pkg/util/ipam/util.go`` and ``create`` in ``vsph
 release-5.0.
 """
 
-from __future__ import annotations
-
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_changes import ChangeableStore, get_name, patch_object, read_field
 from etcdtui.lab.object_store import ADDRESS_CLAIMS, ADDRESSES, MACHINES

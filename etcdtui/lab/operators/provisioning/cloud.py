@@ -1,7 +1,5 @@
 """A simulated cloud provider for the Machine controller: an instance comes and goes with its Machine."""
 
-from __future__ import annotations
-
 import re
 
 from etcdtui.errors import EtcdTuiError

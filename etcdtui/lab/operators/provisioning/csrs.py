@@ -1,7 +1,5 @@
 """Creates the certificate signing requests of kubelets, and issues certificates once they are approved."""
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import secrets

@@ -1,7 +1,5 @@
 """The interface through which the simulated Machine API and Metal3 reach the hosts of a cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Protocol

@@ -4,8 +4,6 @@ Source: cluster-machine-approver, ``csr_check.go``: ``authorizeNodeClientCSR`` i
 ``authorizeServingCertWithMachine`` in release-5.0. Renewals are not simulated.
 """
 
-from __future__ import annotations
-
 import base64
 import warnings
 from datetime import datetime

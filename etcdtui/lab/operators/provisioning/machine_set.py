@@ -6,8 +6,6 @@ functions in ``controller.go``, ``status.go``, ``updates.go`` and the Machine pr
 No Machine is ever outdated here, so a change of the template replaces nothing.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 

@@ -11,8 +11,6 @@ Source: machine-api-operator, ``Reconcile`` in ``pkg/controller/machine/controll
 - A Machine is Running once it has a ``nodeRef``, whether or not that Node exists.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from etcdtui.lab.metadata import Document

@@ -4,8 +4,6 @@ A kubelet creates its Node only when it starts. A new installation that finds th
 becomes Ready, because OVN-Kubernetes refuses its chassis ID there.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass

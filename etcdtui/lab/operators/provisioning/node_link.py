@@ -3,8 +3,6 @@
 Source: machine-api-operator, ``nodelink_controller.go``, release-4.5, release-4.12 and release-5.0.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.lab.metadata import Document

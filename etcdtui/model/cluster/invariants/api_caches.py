@@ -4,8 +4,6 @@ If etcd's revision goes backwards, a running API server waits for its old revisi
 its cache is ahead of etcd. From then on it follows etcd, but never learns of the changes in between.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, auto

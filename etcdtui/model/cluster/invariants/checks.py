@@ -5,8 +5,6 @@ HEALTHY claims that these invariants hold, and not just that no known fault was 
 made is therefore never reported as passed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

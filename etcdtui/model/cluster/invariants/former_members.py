@@ -1,7 +1,5 @@
 """Recognises the members of a cluster that a restore has superseded, by the note in the restored data."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.model.cluster.member_state import MemberHealth

@@ -1,7 +1,5 @@
 """What monitoring records in order to check the invariants. Times are in epoch seconds."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import cached_property

@@ -5,8 +5,6 @@ member gives a lowest possible revision for any applied index, and a member belo
 cannot see different values at equal revisions; only the key hashes show those.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import permutations

@@ -5,8 +5,6 @@ delays above 100 ms. etcd's histograms count every request, but only while etcdt
 reads are few, but they also notice a process that is not running at all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Finds when delays are expected: a member's start or failure, a backup, a defragmentation."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Computes a growth rate from a series of sizes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise

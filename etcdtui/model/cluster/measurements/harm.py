@@ -4,8 +4,6 @@ Both the diagnosis and the findings start from ``assess_harm``. It looks at the 
 that comes and goes is not missed, and it needs duration or repetition, so that a burst is not reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import IntEnum

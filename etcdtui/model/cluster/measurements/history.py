@@ -3,8 +3,6 @@
 A series has a name, points and a step, like the result of a Prometheus range query.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The latency history of an endpoint, and latency thresholds for etcd. All values are in seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from math import ceil

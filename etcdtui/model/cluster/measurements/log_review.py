@@ -1,7 +1,5 @@
 """What etcd's logs record over their whole length, as opposed to what is measured now."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

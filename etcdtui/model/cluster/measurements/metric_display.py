@@ -1,7 +1,5 @@
 """Titles, units and thresholds of the metrics in the graphs."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.measurements.history import FAILED_READ, GraphMetric, TimelineEvent
 from etcdtui.model.cluster.measurements.latency import (

@@ -4,8 +4,6 @@ and what the members logged in the minutes before.
 Rates are per second, and fractions range from 0 to 1.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """What OpenShift's Prometheus has recorded: firing etcd alerts, and the metrics of the last few hours."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Interprets a member's metrics: whether it is slow, and whether its disk or its CPU is the cause."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.measurements.latency import (
     COMMIT_ALERT_SECONDS,
     FSYNC_ALERT_SECONDS,

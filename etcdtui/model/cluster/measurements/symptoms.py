@@ -1,7 +1,5 @@
 """Compares a member's current latencies with their limits. Each symptom quotes the value that was judged."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -4,8 +4,6 @@ The operator adds no further member beside an unstarted one. If its installer wa
 it never gets to the node of this member, and the two block each other.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import get_seen

@@ -8,8 +8,6 @@ A controller reports every error under its own name, so the message decides befo
 For the same reason, a step that changes something needs a message that supports it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

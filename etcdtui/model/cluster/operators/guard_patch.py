@@ -1,7 +1,5 @@
 """The merge patch that turns the quorum guard on, both for advice and for a plan's own write."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE

@@ -1,7 +1,5 @@
 """Shortens the messages of operators and kubelets so that their cause stays visible."""
 
-from __future__ import annotations
-
 import re
 
 from etcdtui.text import sanitize

@@ -1,7 +1,5 @@
 """Finds the restarts of an open rollout that will each interrupt quorum."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 

@@ -1,7 +1,5 @@
 """Why a node is not Ready or cannot be updated, according to its kubelet and machine-config daemon."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

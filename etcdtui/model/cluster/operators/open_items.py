@@ -7,8 +7,6 @@ A rollout counts as healthy until it is overdue, and can take ten seconds to sho
 deleted go unnoticed until their rollout starts. Before OpenShift 4.8, a failed installer is not retried.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

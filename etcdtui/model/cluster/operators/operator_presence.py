@@ -1,7 +1,5 @@
 """Tells OpenShift from plain etcd, also without an API."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown

@@ -7,8 +7,6 @@ Every other wait should count from such a time as well. A finding that ends by i
 does not end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.model.cluster.health_rules import assess_cluster_health

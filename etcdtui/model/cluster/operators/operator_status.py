@@ -1,7 +1,5 @@
 """Compares the etcd operator's report with the members' own status."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.platform import OperatorMemberReport
 

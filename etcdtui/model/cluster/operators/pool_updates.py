@@ -5,8 +5,6 @@ disruption budget of etcd allows one drain however few Nodes there are. So a los
 only until it is deleted.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from typing import Any

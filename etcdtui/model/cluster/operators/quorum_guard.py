@@ -5,8 +5,6 @@ ask it while any Node is behind the latest revision, as a new Node is. So it blo
 Node that the operator already knows.
 """
 
-from __future__ import annotations
-
 import json
 
 from etcdtui.advice_text import Advice, lower_first

@@ -1,7 +1,5 @@
 """When the API is down although etcd works, so that the hosts must be asked why."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.failures import NO_RESPONSE_FAULTS, Fault

@@ -1,7 +1,5 @@
 """What a host shows about its API server. None always means that something was not checked."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.platform import Certificate

@@ -1,7 +1,5 @@
 """Describes the exit of a container, and recognises those of etcd that belong to a change of members."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.probes.probe import ContainerInfo, HostInspection, StartupPhase
 
 _USUAL_EXIT_BY_SIGNATURE = {

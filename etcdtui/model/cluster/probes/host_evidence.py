@@ -1,7 +1,5 @@
 """General evidence from the host of a failed member. None always means that something was not checked."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 KERNEL_LOG_SECONDS, KUBELET_LOG_SECONDS = 3600.0, 900.0

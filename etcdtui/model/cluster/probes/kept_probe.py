@@ -1,7 +1,5 @@
 """Decides whether a new probe replaces the last one. A host that is too busy to answer refutes nothing."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probes.probe import HostInspection, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, HostView

@@ -1,7 +1,5 @@
 """The results of probing one member: connection attempts from every host, and the state of its own host."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -5,8 +5,6 @@ once etcd has clearly outlived that run. Rollouts and reboots do not count. For 
 the last run must be under 2 minutes, unless the kubelet's journal blames a probe for two of the restarts.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown

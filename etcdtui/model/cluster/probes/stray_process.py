@@ -1,7 +1,5 @@
 """Which members may run outside their pod, and must be probed to find out."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.member_state import MemberHealth
 
 MAX_START_TIME_ERROR_SECONDS = 30.0  # between the start times of a container and of its process

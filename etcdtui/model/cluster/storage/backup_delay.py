@@ -1,7 +1,5 @@
 """Says when a backup can be taken, for every text that advises one."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.operators.needed_restarts import count_restarts_without_quorum
 from etcdtui.model.cluster.unread_sources import find_running_lock

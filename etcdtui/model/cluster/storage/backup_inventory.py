@@ -5,8 +5,6 @@ calls a backup recent also asks ``describe_outdating_event``, because a restore 
 of any age.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable

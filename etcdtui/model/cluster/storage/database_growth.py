@@ -1,7 +1,5 @@
 """Estimates database growth from the sizes of the backed-up snapshots and the current size. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import lru_cache
 

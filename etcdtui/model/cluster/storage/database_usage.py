@@ -1,7 +1,5 @@
 """What takes up space in a database. Sizes are the bytes of keys and values as etcd stores them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """What fills the disk of etcd's data, in the same words for every command."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.text import format_size, sanitize

@@ -1,7 +1,5 @@
 """Free disk space, and a forecast of when the disk will be full at the current growth rate."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.measurements.growth_rate import GrowthRate, compute_growth_rate

@@ -1,7 +1,5 @@
 """Compares the key hashes of all members at one revision, and explains the result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum

@@ -7,8 +7,6 @@ revision comes first because a member that has diverged can have the highest ind
 running member is ignored, because it grows with each election even without a quorum.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Finds the backup locations whose contents are unknown. Nothing may be concluded from their listings."""
 
-from __future__ import annotations
-
 import math
 
 from etcdtui.model.backups.locations import Location, LocationKind

@@ -4,8 +4,6 @@ A member without harm gets no diagnosis, and a voting member with clear harm alw
 cause is unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

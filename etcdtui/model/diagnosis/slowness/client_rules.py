@@ -4,8 +4,6 @@ Load is a cause only if it lasts and somebody suffers from it. Every rollout cau
 cluster is always busy.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Collection, Sequence

@@ -1,7 +1,5 @@
 """Detects a slow network between members from the distribution of the round trips in a profile."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from statistics import median

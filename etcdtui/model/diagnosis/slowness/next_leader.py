@@ -1,7 +1,5 @@
 """Chooses the member that should take over when the leader goes away or is slow."""
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.delays import DelaySource

@@ -1,7 +1,5 @@
 """One member with its profile and the harm to its clients, as the rules about slowness need it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.identity_key import cache_per_view

@@ -4,8 +4,6 @@ Each rule requires a measurement that the other causes would not produce. The or
 one cause produces the symptoms of another: a memory shortage and a defragmentation keep the disk busy.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Rules for a member that is running but slow. They add what its probe found to the bottlenecks."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.cluster.measurements.delays import LONG_WAIT_SECONDS

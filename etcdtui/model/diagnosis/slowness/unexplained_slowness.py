@@ -1,7 +1,5 @@
 """Describes harm whose cause no profile has caught: what is known about it, and what is still possible."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from statistics import median
 

@@ -1,7 +1,5 @@
 """Finds out why the API is down while etcd has quorum, from what the hosts show about their API servers."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Detects a member that answers although its pod is not running etcd, so that nothing would restart it."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice
 from etcdtui.model.cluster.probes.probe import ContainerInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, format_default_step

@@ -4,8 +4,6 @@ What was learned from the host is saved next to the files (``DownloadRecord``), 
 need the host, which may fail at any time.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable

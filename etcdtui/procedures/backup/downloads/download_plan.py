@@ -1,7 +1,5 @@
 """Plan for copying and verifying a backup that already exists on a host."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import ClassVar

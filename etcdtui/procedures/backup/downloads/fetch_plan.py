@@ -1,7 +1,5 @@
 """Plan for getting a verified copy of a backup onto this machine. It only reads the host or the store."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import ClassVar

@@ -4,8 +4,6 @@ The store's manifest is saved next to the files (``FETCHED_MANIFEST_FILE``), so 
 the store.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Mapping
 from contextlib import suppress

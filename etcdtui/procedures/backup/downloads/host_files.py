@@ -1,7 +1,5 @@
 """The one way in which a step gets the files of a backup from a host."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

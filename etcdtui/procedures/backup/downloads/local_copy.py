@@ -1,7 +1,5 @@
 """The condition that a backup is still on this machine while other copies are made from it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcdtui.guidance.check_result import CheckResult

@@ -1,7 +1,5 @@
 """Verification of a downloaded backup, whether it came from a host or from a store."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Delete job records from hosts once the journal has their results."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError, Unreachable

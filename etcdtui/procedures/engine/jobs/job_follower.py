@@ -1,7 +1,5 @@
 """Follow a background job on a host to its end, across dropped connections and restarts of etcdtui."""
 
-from __future__ import annotations
-
 import codecs
 import hashlib
 import re

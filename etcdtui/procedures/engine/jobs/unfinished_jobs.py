@@ -1,7 +1,5 @@
 """Find the jobs that have no end in their run's record, and check their current state on the hosts."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass

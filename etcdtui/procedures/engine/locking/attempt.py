@@ -1,7 +1,5 @@
 """The result of locking the hosts, and whether it is enough for a step."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from etcdtui.advice_text import Advice

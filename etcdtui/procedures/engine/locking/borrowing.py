@@ -4,8 +4,6 @@ The repair replaces the lock, and puts it back at its end. So does whoever meets
 silent or unanswered for five minutes. Work that can wait does not get this far: its obstacles refuse it.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.lock import Lock, RunProgress, RunState
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView

@@ -1,7 +1,5 @@
 """Determine whether the run behind a leftover lock can still be active, using this machine's journal."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What a run does when another run holds the lock: wait, refuse, or offer to break it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ one of two competing runs gets them all. Unreachable hosts are skipped, because 
 the repair of the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace

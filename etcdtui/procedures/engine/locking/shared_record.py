@@ -1,7 +1,5 @@
 """What a run keeps beside its lock: its progress for everyone, and its record for whoever takes it over."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace

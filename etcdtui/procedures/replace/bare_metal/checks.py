@@ -1,7 +1,5 @@
 """What must hold before a host or its Machine is changed."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 

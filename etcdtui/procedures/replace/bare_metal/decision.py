@@ -1,7 +1,5 @@
 """What a plan does with bare-metal hosts. It is written to the journal, so it only names Secrets."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the BareMetalHosts that belong to a node and to its successor. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

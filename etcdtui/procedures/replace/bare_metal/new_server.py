@@ -1,7 +1,5 @@
 """Turns a choice of server into the manifest of a host, and validates it before anything is deleted."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from itertools import count

@@ -5,8 +5,6 @@ address, that is added to the host and its HardwareData, and a missing nodeRef i
 when the Machine is Running.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

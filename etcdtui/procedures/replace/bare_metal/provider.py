@@ -1,7 +1,5 @@
 """The bare-metal part of a replacement, as the planner sees it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 

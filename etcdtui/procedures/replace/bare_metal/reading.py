@@ -1,7 +1,5 @@
 """Reads hosts and their Secrets from the API."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ Metal3 must not erase the server, so disk cleaning is turned off. A host whose B
 before it is deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

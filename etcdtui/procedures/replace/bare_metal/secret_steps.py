@@ -1,7 +1,5 @@
 """Saves the new host's Secrets in the cluster, where they survive the old host and a crash of etcdtui."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The user's choice of the server that takes a node's place."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Decides what happens to bare-metal hosts, from whatever state they were left in."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Steps that read the API and write only what is still missing, so that they can be repeated at any point."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Backup before a replacement: taken within the procedure, or by the user."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from dataclasses import replace

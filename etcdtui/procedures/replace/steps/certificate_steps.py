@@ -8,8 +8,6 @@ The entries are removed only once the new Node is Ready. Any earlier, the change
 Source: cluster-etcd-operator, ``hasNodeCertDiff`` in ``etcdcertsignercontroller.go`` (release-4.17).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 The serving certificate of a host whose client certificate the user approved needs no question.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial

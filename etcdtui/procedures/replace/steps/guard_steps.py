@@ -4,8 +4,6 @@ The guard keeps the last voters running until the new host is there, and a new N
 only if it then still refuses, as it does for a Node that the operator has not seen leave.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final

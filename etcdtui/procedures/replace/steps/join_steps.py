@@ -1,7 +1,5 @@
 """Steps from the first boot of the new host until its Node is Ready."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice

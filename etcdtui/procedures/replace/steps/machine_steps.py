@@ -1,7 +1,5 @@
 """Steps that delete and create Machines."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from functools import partial

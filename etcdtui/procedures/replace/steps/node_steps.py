@@ -4,8 +4,6 @@ While the old Node exists, the operators' installers wait for it. A new host wit
 over either: OVN-Kubernetes rejects that host, and the operators install nothing there.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace

@@ -7,8 +7,6 @@ Deleting secrets restarts every member, so those of a member without a node are 
 healthy.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any

@@ -5,8 +5,6 @@ node. Every end of the run resumes the pools, unless it leaves no vote spare, or
 quorum cannot afford yet. The pause then keeps its mark, by which the next replacement and `status` know it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial

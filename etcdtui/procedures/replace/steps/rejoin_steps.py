@@ -1,7 +1,5 @@
 """The wait until the new member votes, and the final health checks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

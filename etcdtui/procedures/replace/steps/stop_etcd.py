@@ -1,7 +1,5 @@
 """Steps that stop the failed etcd on a reachable host, and move its manifest and data away. Both are kept."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 from functools import partial

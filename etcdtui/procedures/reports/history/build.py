@@ -3,8 +3,6 @@
 Each fault or piece of work is one entry. Times cannot prove a cause, so no entry hides another as its effect.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """One line of the history."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass

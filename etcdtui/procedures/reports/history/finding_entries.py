@@ -1,7 +1,5 @@
 """Turns the findings that came and went into entries with a start and an end."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace

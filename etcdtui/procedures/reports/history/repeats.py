@@ -1,7 +1,5 @@
 """Puts repeats, and the same fault of several members, on one line."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace

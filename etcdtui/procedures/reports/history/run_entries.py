@@ -1,7 +1,5 @@
 """Reads the runs for the history: this machine's from its journal, and the others from the hosts."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress

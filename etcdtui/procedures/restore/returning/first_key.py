@@ -4,8 +4,6 @@ The run pins the first key that it sees, in its own record. Nobody has compared 
 and move the host's old data, which needs no secret. Everything else waits until the user has trusted it.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

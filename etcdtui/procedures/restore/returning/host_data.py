@@ -1,7 +1,5 @@
 """Reads and moves the etcd data of a host that has come back."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Decides whether a host that came back has a member in the restored cluster."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdtui.model.assessment.assessment import assess_cluster

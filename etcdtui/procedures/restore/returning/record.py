@@ -1,7 +1,5 @@
 """What a run has recorded of the hosts that came back, and the sentences that report it. No I/O."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -7,8 +7,6 @@ instead of the manifest: the operator adds a member for any etcd container that 
 pod would block all others.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from typing import Final

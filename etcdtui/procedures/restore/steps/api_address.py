@@ -4,8 +4,6 @@ The run can go on through a host's own oc, but kubelets and users need the addre
 documented procedure stops keepalived on the other hosts, because a virtual address may stay on one of them.
 """
 
-from __future__ import annotations
-
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection, Readiness

@@ -4,8 +4,6 @@ A server that starts without etcd exits after 20 s, and the kubelet waits twice 
 start, up to five minutes. A new kubelet starts it at once.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.guidance.check_result import CheckResult

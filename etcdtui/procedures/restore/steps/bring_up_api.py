@@ -1,7 +1,5 @@
 """The steps after the script: wait for etcd as a single member, wait for the API, restart the kubelets."""
 
-from __future__ import annotations
-
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import AuthFailed, ClusterMismatch, ConfigError, Forbidden, Unreachable
 from etcdtui.guidance.check_result import CheckResult

@@ -1,7 +1,5 @@
 """Makes a verified backup from the data that a restore replaced, so that it can be undone."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, replace

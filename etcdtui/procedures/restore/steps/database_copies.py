@@ -1,7 +1,5 @@
 """Turns a database and a resources archive on a host into the two files of a backup."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from contextlib import suppress

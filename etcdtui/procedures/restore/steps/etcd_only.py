@@ -3,8 +3,6 @@
 For earlier OpenShift releases, see bring_up_api and rollout.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial

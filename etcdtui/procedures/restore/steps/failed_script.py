@@ -4,8 +4,6 @@ A script may fail after it has started the restored etcd. It must not run again 
 the restored data as the old data. The following steps check whether that etcd holds the backup.
 """
 
-from __future__ import annotations
-
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import releases

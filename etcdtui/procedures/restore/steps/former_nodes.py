@@ -4,8 +4,6 @@ Such data has the Node of the former host. Every rollout waits for that Node, an
 a new host with the same name take it over. A kubelet creates a missing Node only when it starts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 

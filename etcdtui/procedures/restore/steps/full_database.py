@@ -3,8 +3,6 @@
 The data that it was restored from is kept, so this needs no backup.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdtui.advice_text import Advice

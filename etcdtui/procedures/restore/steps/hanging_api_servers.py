@@ -7,8 +7,6 @@ The manifests stay, so the kubelets start the servers again whatever becomes of 
 skipped, because a server goes on accepting requests for its first 70 s, and has none that it could finish.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial

@@ -3,8 +3,6 @@
 The run does not create that Machine, because a platform that cannot adopt the host would build another.
 """
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -4,8 +4,6 @@ In some 4.x releases, cluster-restore.sh restarts pods from a list that it never
 then, and the API stays down.
 """
 
-from __future__ import annotations
-
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred

@@ -1,7 +1,5 @@
 """Moves files back to where they were before a restore. Data and manifests can move across filesystems."""
 
-from __future__ import annotations
-
 import posixpath
 import shlex
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 The undo of a restore follows these declarations: it moves back whatever a step declares here.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator
 from dataclasses import replace

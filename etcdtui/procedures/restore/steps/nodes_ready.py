@@ -1,7 +1,5 @@
 """The steps after the kubelets restart: approve certificate requests and wait until the nodes are Ready."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 Only the restore's own pause is resumed. An older one may have become the administrator's.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.cluster.platform import PoolFacts
 from etcdtui.openshift.api_objects import POOLS_PATH, parse_pools
 from etcdtui.openshift.permissions import make_permission

@@ -8,8 +8,6 @@ Until the pod is replaced, the operator may report it as a missing static pod. T
 reuse their numbers, so from OpenShift 4.18 their first rollouts can overlap and briefly interrupt the API.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdtui.guidance.check_result import CheckResult

@@ -1,7 +1,5 @@
 """Gets the kubelet to start the new pods, and waits for their etcd."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand

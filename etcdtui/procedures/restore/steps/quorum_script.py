@@ -1,7 +1,5 @@
 """The steps around quorum-restore.sh, which starts etcd with the data of one host, as the only member."""
 
-from __future__ import annotations
-
 from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
 from etcdtui.guidance.check_result import CheckResult

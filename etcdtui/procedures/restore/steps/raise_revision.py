@@ -8,8 +8,6 @@ journal. The margin above it covers the writes of hosts that are off, but not a 
 reachable API server have seen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The last steps of a restore: a new backup, and the report."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from dataclasses import replace

@@ -5,8 +5,6 @@ Its databases on the nodes are newer than the backup, and are never updated agai
 Nodes are restarted one at a time, because that takes them offline. The steps differ from 4.14 on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The watch, the steps and the condition of a restore that deal with hosts that come back."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial

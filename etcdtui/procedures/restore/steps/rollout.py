@@ -1,7 +1,5 @@
 """Redeploys the control plane after a restore, while the members join one by one."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

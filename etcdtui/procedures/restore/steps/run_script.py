@@ -3,8 +3,6 @@
 Current data that cannot be read is renamed instead of copied. Such a host is the last choice for a restore.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from etcdtui.errors import CommandFailed, NotFound

@@ -9,8 +9,6 @@ Once a rollout was seen, only a new answer from the API or a lasting loss of quo
 skips a stuck rollout, later steps still wait for a running installer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from etcdtui.errors import Unreachable

@@ -7,8 +7,6 @@ skipped, the user confirms that.
 OpenShift's script fails beside a restore pod, which is why etcdctl stands in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError

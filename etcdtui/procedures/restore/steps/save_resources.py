@@ -1,7 +1,5 @@
 """Saves the static pods' resources next to the safety copy, because an undo restores both."""
 
-from __future__ import annotations
-
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange

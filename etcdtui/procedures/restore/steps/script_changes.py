@@ -1,7 +1,5 @@
 """The changes that OpenShift's restore scripts make on the recovery host: expected ones and actual ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

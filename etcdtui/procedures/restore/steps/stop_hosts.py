@@ -6,8 +6,6 @@ skip a manifest that is gone. They only require that all have stopped before any
 OpenShift's disable-etcd.sh is not used, because it waits for one host at a time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

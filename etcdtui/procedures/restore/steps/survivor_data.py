@@ -6,8 +6,6 @@ becomes the snapshot where it is. Only if the member applies more until it stops
 A download stays as a backup, but has no checksum of its values.
 """
 
-from __future__ import annotations
-
 from dataclasses import asdict, replace
 from typing import Final
 

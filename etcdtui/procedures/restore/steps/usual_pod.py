@@ -4,8 +4,6 @@ That pod drops all other members at every start, so a crash or a reboot would sp
 replaces it only after the others have joined, and not at all while a node is down.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult

@@ -4,8 +4,6 @@ This only serves the choice. What the user confirms comes from the run's verific
 loss for older and encrypted backups.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -4,8 +4,6 @@ A database is as old as the last Lease in it, whatever the time of its file. Whi
 OpenShift cluster ID in it decides where it belongs, not a saved member list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 They find containers by name alone, and wait indefinitely until none is running.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from etcdtui.model.planning.risks import AcceptableRisk

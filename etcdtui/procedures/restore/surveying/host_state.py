@@ -1,7 +1,5 @@
 """Files and containers on a control plane host during a restore, read again before each step."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

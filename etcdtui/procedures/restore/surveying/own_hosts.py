@@ -4,8 +4,6 @@ Any other host is left out only if the cluster itself says so. While it cannot b
 still be off, but the restore does not wait for it.
 """
 
-from __future__ import annotations
-
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import is_host_outside_cluster
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT

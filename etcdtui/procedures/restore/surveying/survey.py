@@ -1,7 +1,5 @@
 """Surveys all hosts and their data in parallel before a restore is planned. Changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial

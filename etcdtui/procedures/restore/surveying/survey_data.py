@@ -3,8 +3,6 @@
 Nothing is stopped or copied. A host that does not respond in time is listed as unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Whether etcd's data still comes from a restore. A later one, such as by hand, may have left no record."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """An undo moves files back without free space, but etcd cannot start there. Its last wait says so."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice

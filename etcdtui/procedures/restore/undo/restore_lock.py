@@ -1,7 +1,5 @@
 """Until it is confirmed, an undo relies on the lock of the unfinished restore."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from etcdtui.guidance.check_result import CheckResult

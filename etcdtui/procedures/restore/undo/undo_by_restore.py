@@ -1,7 +1,5 @@
 """Decides how to restore the data from before a restore, once clients may have seen the restored etcd."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress

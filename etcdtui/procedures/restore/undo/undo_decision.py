@@ -1,7 +1,5 @@
 """The parameters of an undo, as stored in its record."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from etcdtui.model.cluster.view import ClusterView

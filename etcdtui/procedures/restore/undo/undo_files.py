@@ -1,7 +1,5 @@
 """Where the files from before a restore are now, and whether it is safe to move them back."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from itertools import combinations

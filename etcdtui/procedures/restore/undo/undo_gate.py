@@ -1,7 +1,5 @@
 """What an undo says before it stops anything: what is lost, how long the API is down, and the result."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from etcdtui.model.assessment.assessment import assess_cluster

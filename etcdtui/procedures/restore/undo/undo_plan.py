@@ -4,8 +4,6 @@ If the restored etcd never started, the old files are moved back. Otherwise clie
 revision, so the old data is restored like a backup.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar

@@ -4,8 +4,6 @@ The restore's own steps declare what they moved (``Change.path``). Nothing is de
 created are moved away first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

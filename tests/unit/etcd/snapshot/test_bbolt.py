@@ -1,7 +1,5 @@
 """The bbolt structure check finds and names each kind of damage, even if the digest is valid."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

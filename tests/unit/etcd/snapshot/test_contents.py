@@ -1,7 +1,5 @@
 """Listing, searching and comparing the contents of snapshots."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

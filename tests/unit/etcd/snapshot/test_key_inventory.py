@@ -1,7 +1,5 @@
 """Listing the keys of a snapshot with their sizes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

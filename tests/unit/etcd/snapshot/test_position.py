@@ -1,7 +1,5 @@
 """Reading a database's raft index, term and revision from a few pages, locally and on a host."""
 
-from __future__ import annotations
-
 import shutil
 import struct
 from collections.abc import Callable, Sequence

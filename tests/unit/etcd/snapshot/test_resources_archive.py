@@ -1,7 +1,5 @@
 """Verification of a backup's second file, the gzipped tar archive of static pod resources."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import lzma

@@ -1,7 +1,5 @@
 """Snapshot verification: real files pass, and every kind of damage fails."""
 
-from __future__ import annotations
-
 import os
 import random
 import tempfile

@@ -1,7 +1,5 @@
 """The space usage of a snapshot: measuring it, streaming it from etcd's gateway, and `etcdtui space`."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Writes to the lab's API: patches, resource versions, and the requests that a real server rejects."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Recovering samples through the lab's API: what it accepts and refuses, and what its controller adds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The watch cache of the lab's API: what it keeps from etcd, and what it serves to lists and watches."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib

@@ -1,7 +1,5 @@
 """The simulated operators follow the same rules as the real ones."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

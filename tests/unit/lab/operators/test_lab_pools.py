@@ -1,7 +1,5 @@
 """The lab's machine config pools report the same status as real ones, and the lab's actions change it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

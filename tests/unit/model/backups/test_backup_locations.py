@@ -1,7 +1,5 @@
 """Grouping copies from several locations into backups, and finding verified backups and pending uploads."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

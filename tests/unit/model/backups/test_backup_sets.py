@@ -1,7 +1,5 @@
 """Grouping files into backup sets, and telling complete sets from incomplete ones."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """The age of a backup is correct whatever the time zones and clocks of its host and this machine."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from dataclasses import replace

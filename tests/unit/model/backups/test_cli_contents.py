@@ -1,7 +1,5 @@
 """`etcdtui verify --contents` summarizes what a snapshot holds."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

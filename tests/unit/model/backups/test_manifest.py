@@ -1,7 +1,5 @@
 """The backup manifest survives a JSON round trip and is parsed strictly."""
 
-from __future__ import annotations
-
 import copy
 import json
 from typing import Any

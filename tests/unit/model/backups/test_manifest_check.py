@@ -1,7 +1,5 @@
 """Verification of a backup whose manifest does not match its files."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Which cluster a backup was taken from, and what that means for pruning it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import product
 

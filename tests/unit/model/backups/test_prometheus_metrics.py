@@ -1,7 +1,5 @@
 """The Prometheus metrics file that reports the latest verified backups."""
 
-from __future__ import annotations
-
 import os
 import stat
 

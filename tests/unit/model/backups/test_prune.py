@@ -1,7 +1,5 @@
 """Pruning lists the backups that the rules allow to remove, then removes exactly those."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Retention rules: which backups they keep and delete, and which backups no rule may delete."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Plans for defragmentation and for clearing NOSPACE: the order of the members, and the refusals."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Each known etcd defect is reported for exactly the versions that have it."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The health level of a cluster and the state of each member, as assessed from a cluster view."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Whether two host names refer to the same machine."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.model.cluster.hostnames import is_same_host

@@ -1,7 +1,5 @@
 """Comparing the key hashes of all members at the same revision."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Percentiles, and latency series with missing samples."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

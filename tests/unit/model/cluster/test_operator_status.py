@@ -1,7 +1,5 @@
 """The operator's member count is compared with etcd's own status, and a difference becomes a finding."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

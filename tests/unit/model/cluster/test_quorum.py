@@ -1,7 +1,5 @@
 """The quorum arithmetic that decides whether a member can be removed."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Logs of failed members, from the probe's script or the API through the parser to the diagnosis."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Diagnosing a member: the cause, confidence, advice and wording that follow from each probe result."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

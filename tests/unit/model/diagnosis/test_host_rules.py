@@ -1,7 +1,5 @@
 """Faults of a member's host are named, and irreversible advice waits until they are ruled out."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Probing a member from all hosts in parallel: a slow host blocks no other, and late results are dropped."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field

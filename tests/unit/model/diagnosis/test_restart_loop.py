@@ -1,7 +1,5 @@
 """A member that keeps being restarted is no dependable vote, and routine restarts raise no alarm."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Why the API is down beside a healthy etcd, and whether a member that answers runs in its pod."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

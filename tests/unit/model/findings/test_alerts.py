@@ -1,7 +1,5 @@
 """Findings that match OpenShift's alerts: each needs enough samples, and is merged into its cause."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

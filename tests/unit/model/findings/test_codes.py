@@ -1,7 +1,5 @@
 """The codes of findings and causes are a public interface."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

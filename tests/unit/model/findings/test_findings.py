@@ -1,7 +1,5 @@
 """Each rule reports its problem with a summary, evidence and a next step, and none on a healthy cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

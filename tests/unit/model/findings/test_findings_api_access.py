@@ -1,7 +1,5 @@
 """Findings when hosts are reached only through the API, and it is down or rejects the login."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Findings about the backups in all locations, each with a summary, evidence and a next step."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Findings name the cause. Its effects become its evidence, and none is lost when they are merged."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The table of obstacles is complete, and no planner judges the other members beside it."""
 
-from __future__ import annotations
-
 import ast
 from dataclasses import replace
 

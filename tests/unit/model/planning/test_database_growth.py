@@ -1,7 +1,5 @@
 """Database growth estimated from backup sizes: the rate, the days until the quota, and the finding."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

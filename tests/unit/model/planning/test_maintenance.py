@@ -1,7 +1,5 @@
 """Whether a member can be taken down now, and the procedure that watches it go down and return."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Whether a member can be removed or added, for clusters of one to nine members in any mix of states."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Whether a restore is needed at all, and how the surviving data on the hosts is surveyed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A surplus member is removed without a replacement, because no control plane node needs it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Which member has the newest data, and what choosing another member or a backup would lose."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The maintenance check when the voters of the etcd operator's latest revision cannot be read."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The space tree: its sums, growth, families, sorting, filters and commands."""
 
-from __future__ import annotations
-
 import random
 import shlex
 from collections.abc import Iterator

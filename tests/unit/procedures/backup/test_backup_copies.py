@@ -1,7 +1,5 @@
 """Downloading, verifying and uploading a backup, with real files, a real shell and a directory store."""
 
-from __future__ import annotations
-
 import errno
 import os
 import random

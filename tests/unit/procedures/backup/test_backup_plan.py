@@ -1,7 +1,5 @@
 """Choosing the host for a backup, reasons to refuse, and checks of the files that the script wrote."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Fetching a backup from a store: it counts only after it was compared, decrypted and verified."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Inspecting, verifying, searching and comparing local backups, using recorded snapshots."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

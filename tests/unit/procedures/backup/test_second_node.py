@@ -1,7 +1,5 @@
 """Copying a backup to a second control plane node: when it happens, which node is used, and failures."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What doctor concludes about a directory without writing to it."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """The engine in a fake context: every path that a step can take."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A run that is killed at any journal line resumes to the same result, and nothing runs twice."""
 
-from __future__ import annotations
-
 import tempfile
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Steps that run inside etcdtui (progress, cancellation, retries), and gates that are built on demand."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import replace
 from pathlib import Path

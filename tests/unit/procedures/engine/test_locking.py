@@ -1,7 +1,5 @@
 """Locks in real directories, with real shells and processes. ``tests/scenarios`` has their rules."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

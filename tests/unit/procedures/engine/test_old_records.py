@@ -1,7 +1,5 @@
 """Records of the first release have a step's facts only in its message, from which they are parsed."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.openshift.watches import WatchResult

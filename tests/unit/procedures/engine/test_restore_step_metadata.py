@@ -1,7 +1,5 @@
 """Every restore step declares its changes and its phase, and has a short title in plain English."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

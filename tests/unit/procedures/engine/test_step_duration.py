@@ -1,7 +1,5 @@
 """The duration of a step, as the screen computes it from the engine's events."""
 
-from __future__ import annotations
-
 from etcdtui.procedures.engine.events import Progress, StepChanged
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.states import StepState

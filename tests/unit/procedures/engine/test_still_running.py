@@ -1,7 +1,5 @@
 """A command that may still be running is never started again."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdtui.errors import AuthFailed, NotAllowed

@@ -1,7 +1,5 @@
 """Job records on hosts are removed after a run, for all its attempts and for abandoned runs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 

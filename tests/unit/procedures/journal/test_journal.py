@@ -1,7 +1,5 @@
 """Writing and reading the journal."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """Lists that skip the body of a routine run that is over, and never hide one that is not."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Leadership is transferred only by the current leader, and only to a member that can take it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

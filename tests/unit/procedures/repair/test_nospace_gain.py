@@ -1,7 +1,5 @@
 """The NOSPACE plan predicts how much space it frees, and what to delete if that is not enough."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The verdict on a marked member, and the evidence that it is down."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The incident report and its timeline of findings: one page, without secrets or injected markup."""
 
-from __future__ import annotations
-
 import stat
 import time
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A revision bump is requested only if both the restore script and the etcd version support it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The changes that a restore made, derived from its record alone, and the commands that undo them."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every file that a restore moves is declared by its step, and the undo moves it back."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The restore of OpenShift 4.18 and later, which stops only etcd."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdtui.procedures.engine.procedure import (

@@ -1,7 +1,5 @@
 """Planning a restore while a host cannot start jobs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.procedures.engine.procedure import HostJob

@@ -1,7 +1,5 @@
 """The backups and hosts that are offered for a restore, and the progress of the survey."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, cast
 

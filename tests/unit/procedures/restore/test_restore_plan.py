@@ -1,7 +1,5 @@
 """The plan of a restore: the choice of backup and host, refusals, and required phrases."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 

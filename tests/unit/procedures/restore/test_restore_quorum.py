@@ -1,7 +1,5 @@
 """The quorum restore, which continues with the data of a surviving member and needs no backup."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from dataclasses import replace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """The fresh backup before a restore: where it is taken, when it is skipped, and how it is verified."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parsing the output of the restore script."""
 
-from __future__ import annotations
-
 from etcdtui.procedures.restore.script_output import parse_script_progress
 from tests.support.restore.script_transcripts import (
     OUTPUT_AFTER_MOVE,

@@ -1,7 +1,5 @@
 """A test watch on the API shows whether clients notice the restore: it gets 410 Gone, or stays silent."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """The checks and commands of the restore steps, on hosts that are local directories."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The undo of a restore, on hosts that are local directories."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """From where an undo moves the old data back, and how it then checks the old cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.model.planning.risks import AcceptableRisk

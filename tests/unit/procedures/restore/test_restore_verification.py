@@ -1,7 +1,5 @@
 """After the script, etcd must respond, be the only member, and have the keys of the backup."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import cast
 

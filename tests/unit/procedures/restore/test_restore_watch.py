@@ -1,7 +1,5 @@
 """The watchdog for cluster-restore.sh: which container is still running, for how long, and what to do."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.procedures.engine.events import StepChanged

@@ -1,7 +1,5 @@
 """Control planes whose etcd is managed externally, and the topologies that etcdtui supports."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

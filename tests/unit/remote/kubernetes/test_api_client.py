@@ -1,7 +1,5 @@
 """The Kubernetes API client against a TLS server on loopback: responses, failures and logins."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import ipaddress

@@ -1,7 +1,5 @@
 """Writes through the Kubernetes API: the requests that are sent, the command log, and failures."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """Starting, replacing and deleting a debug pod when the API or the node is slow."""
 
-from __future__ import annotations
-
 import threading
 from typing import Any
 from unittest.mock import Mock

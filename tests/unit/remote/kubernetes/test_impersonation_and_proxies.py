@@ -1,7 +1,5 @@
 """Impersonation and proxy settings in a kubeconfig are handled the way kubectl handles them."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.errors import ConfigError, Unreachable, WriteUnconfirmed

@@ -1,7 +1,5 @@
 """Kubeconfig features that kubectl supports and the Kubernetes library handles differently or not at all."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

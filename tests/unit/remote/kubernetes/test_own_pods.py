@@ -1,7 +1,5 @@
 """Debug pods left by earlier runs are deleted once the process that created them has exited."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

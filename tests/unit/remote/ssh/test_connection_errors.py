@@ -1,7 +1,5 @@
 """Connection handling and error messages when a host is slow, busy or disconnected."""
 
-from __future__ import annotations
-
 import errno
 import socket
 import threading

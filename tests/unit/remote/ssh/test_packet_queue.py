@@ -1,7 +1,5 @@
 """The queue that holds a channel's output until it is read."""
 
-from __future__ import annotations
-
 from threading import Event
 
 from etcdtui.remote.ssh.paramiko_internals import PacketQueue

@@ -1,7 +1,5 @@
 """Resolving an SshTarget from etcdtui's configuration and ssh_config."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import shutil

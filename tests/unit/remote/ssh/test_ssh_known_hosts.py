@@ -1,7 +1,5 @@
 """Parsing known_hosts files and checking host keys against them."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

@@ -1,7 +1,5 @@
 """The socket below an SSH connection."""
 
-from __future__ import annotations
-
 import socket
 import sys
 

@@ -4,8 +4,6 @@ keys.
 A restore that raises the revision compacts all earlier ones. The keys are then read at the raised revision.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

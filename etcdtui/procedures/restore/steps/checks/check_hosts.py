@@ -1,7 +1,5 @@
 """The first step of a restore, which checks the hosts and scripts again."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdtui.advice_text import Advice, ShellCommand

@@ -1,7 +1,5 @@
 """Checks the images of a restore. OpenShift's script always takes its tools from etcd's image."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from etcdtui.guidance.check_result import CheckResult

@@ -1,7 +1,5 @@
 """Compares sample keys of the verified snapshot with the restored etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from etcdtui.errors import Cancelled, Unreachable

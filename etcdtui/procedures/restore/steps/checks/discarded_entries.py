@@ -3,8 +3,6 @@
 It keeps only those that it knows to be committed, and it does not flush that knowledge with each write.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from etcdtui.errors import EtcdTuiError

@@ -1,7 +1,5 @@
 """Tries an archive's keys on the encrypted data that it is restored with, before anything stops."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdtui.errors import EtcdTuiError

@@ -1,7 +1,5 @@
 """Final steps of a restore: cluster health, a test write, stale watches, remaining tasks."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

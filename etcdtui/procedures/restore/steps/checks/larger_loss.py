@@ -1,7 +1,5 @@
 """Asks again before the script of a restore if the stopped hosts may have more data than was confirmed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

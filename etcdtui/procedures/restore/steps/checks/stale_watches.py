@@ -1,7 +1,5 @@
 """Detects whether API clients have stale watches, by comparing revisions and testing an old watch."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

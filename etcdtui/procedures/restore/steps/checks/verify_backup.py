@@ -1,7 +1,5 @@
 """Verifies the backup before a restore stops anything. A damaged copy is never proposed again."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterable
 from dataclasses import replace

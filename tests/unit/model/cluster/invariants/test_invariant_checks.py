@@ -1,7 +1,5 @@
 """A violated invariant changes the verdict, the findings, the diagnosis and maintenance alike."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

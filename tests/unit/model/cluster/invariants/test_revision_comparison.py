@@ -1,7 +1,5 @@
 """Comparing the revisions of members that are polled at different moments."""
 
-from __future__ import annotations
-
 import random
 from itertools import accumulate
 

@@ -1,7 +1,5 @@
 """After the restore script fails, the message reflects the host's state."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdtui.errors import Unreachable

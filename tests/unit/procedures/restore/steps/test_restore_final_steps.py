@@ -1,7 +1,5 @@
 """The last steps of a restore: sampled keys, a test write, pods and operators, stale watches, the report."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """If the script stops four static pods and starts only etcd, the missing manifests are copied back."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import cast

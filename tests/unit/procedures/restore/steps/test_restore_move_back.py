@@ -1,7 +1,5 @@
 """Moving real files back to where they were, within a file system and across file systems."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The cases in which a restore is refused before anything runs on a host."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import cast
