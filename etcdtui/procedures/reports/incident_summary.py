@@ -141,7 +141,10 @@ def _list_actions(facts: IncidentFacts) -> list[str]:
     for entry in facts.runs:
         assert entry.run is not None
         left = f" It left this to do: {entry.run.remaining_work}." if entry.run.remaining_work else ""
-        actions.append(f"{entry.run.text}, by {entry.run.owner} at {facts.format_time(entry.start)}.{left}")
+        period = f"from {facts.format_time(entry.start)}"
+        if entry.start < entry.end < math.inf:
+            period += f" to {facts.format_time(entry.end)}"
+        actions.append(f"{entry.run.text}, by {entry.run.owner} {period}.{left}")
     return actions or ["No run of etcdtui is recorded. What was done by hand is unknown."]
 
 

@@ -189,7 +189,10 @@ def _summarize_record(procedure: Procedure, history: RunHistory, who: OperatorPr
 def _describe_loss(restore: RestoreTargets, history: RunHistory) -> str:
     if restore.source.is_survivor or not isinstance(restore, RestoreDecision):
         loss = describe_accepted_loss(restore, history)
-        return f"The restore kept the data of {restore.recovery.host}, and gave up {loss}."
+        return (
+            f"The restore kept the data of {restore.recovery.host}, and gave up {loss}. "
+            "The WAL has the last writes that a member had not yet saved in its database."
+        )
     if restore.old_data:
         return f"The undo of the restore returned to the old data, and gave up {restore.lost}."
     return f"The restore of a backup gave up {describe_current_loss(restore, history)}."

@@ -133,7 +133,7 @@ def test_cured_cause_is_still_the_cause_and_the_cure_has_its_owner():
         "- **Impact:** The incident lasted 25 s, from 2026-09-21 14:12:50 UTC to 14:13:15. "
         "etcdtui saw no loss of quorum. etcd on masternode3 was out of service for 25 s.",
         "- **Cause:** masternode3 is down (seen at 14:12:50).",
-        "- **What was done:** m3 replaced, by ann@desk at 14:13:10.",
+        "- **What was done:** m3 replaced, by ann@desk from 14:13:10 to 14:13:15.",
         "- **Data lost:** None while etcdtui was watching (since 14:12:20). "
         "etcd kept its quorum, and no restore was run.",
         "- **What remains:** Nothing that etcdtui can see. 3/3 members healthy.",
