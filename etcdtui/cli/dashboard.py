@@ -157,10 +157,10 @@ def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
 
 
 def _share_one_heap() -> None:
-    """glibc gives threads heaps of their own, each of which stays at its peak. We have dozens of threads."""
+    """glibc gives threads heaps of their own, each of which stays at its peak. Ours would waste 15 MB."""
     import ctypes
 
-    if mallopt := getattr(ctypes.pythonapi, "mallopt", None):
+    if mallopt := getattr(ctypes.pythonapi, "mallopt", None):  # macOS has none
         mallopt(M_ARENA_MAX, 1)
 
 

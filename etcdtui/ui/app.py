@@ -55,6 +55,7 @@ TYPED_AHEAD_TIMEOUT = 0.3  # seconds for which keys that were typed during the s
 CLOSE_TIMEOUT = 0.8  # seconds to wait for connections to close on exit
 GC_FREEZE_DELAY_SECONDS = 8.0  # by then, all required modules are loaded
 GC_THRESHOLD_OBJECTS = 10_000  # the objects of a refresh are freed before a collection would scan them
+GC_FULL_THRESHOLD = 1  # only a full collection frees a closed screen, and Python's 10 lets 20 MB pile up
 
 
 class EtcdTui(AppActions, TerminalApp):
@@ -314,5 +315,5 @@ def _freeze_long_lived_objects() -> None:
     gc.unfreeze()  # release the objects of a previously opened cluster
     gc.collect()
     gc.freeze()
-    gc.set_threshold(GC_THRESHOLD_OBJECTS)
+    gc.set_threshold(GC_THRESHOLD_OBJECTS, gc.get_threshold()[1], GC_FULL_THRESHOLD)
     gc.enable()  # the command line suspends it for the start

@@ -22,6 +22,10 @@ MAX_TOAST_ROWS = 4  # must match max-height in app.tcss
 StylesCache.get_inner_outer = classmethod(  # type: ignore[method-assign, assignment]
     lru_cache(1024)(StylesCache.get_inner_outer.__wrapped__)  # type: ignore[arg-type]
 )
+# Selectable text has a style for each position, so Textual's 16,384 entries would go on filling for hours.
+Strip.render_ansi = classmethod(  # type: ignore[method-assign, assignment]
+    lru_cache(1024)(Strip.render_ansi.__wrapped__)  # type: ignore[arg-type]
+)
 
 
 class QuietApp(App[None]):

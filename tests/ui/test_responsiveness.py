@@ -1,6 +1,7 @@
 """The screen stays responsive with hanging sources, floods of updates and thousands of rows."""
 
 import gc
+import platform
 import subprocess
 import sys
 import threading
@@ -143,6 +144,17 @@ async def test_widgets_and_painted_lines_of_closed_screens_are_garbage_collected
             await driver.press("2", "1", "question_mark")  # which paints the help
             await driver.press("escape")
         assert count_widgets() <= before
+
+
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc has a heap for each thread")
+def test_threads_of_the_dashboard_share_one_heap() -> None:
+    code = (
+        "import ctypes, threading; from etcdtui.cli.dashboard import _share_one_heap; _share_one_heap();"
+        "thread = threading.Thread(target=bytearray, args=[10_000]); thread.start(); thread.join();"
+        "ctypes.pythonapi.malloc_stats()"
+    )
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert result.stderr.count("Arena") == 1
 
 
 def test_importing_the_app_loads_no_ssh_or_kubernetes_library() -> None:
