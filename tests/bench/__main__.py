@@ -24,6 +24,7 @@ from tests.bench import (
     refresh,
     replacement,
     restore_end,
+    soak,
     startup,
     transfer,
     verification,
@@ -68,13 +69,14 @@ PARTS = (
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
-    parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(PARTS)} (default: all)")
+    parts_help = f"{', '.join(PARTS)} (default: all of these), or {soak.PART}, which takes an hour"
+    parser.add_argument("parts", nargs="*", metavar="PART", help=parts_help)
     parser.add_argument("--quick", action="store_true", help="run fewer rounds, as a smoke test")
     parser.add_argument("--nodes", type=int, default=9, help="members of the large lab in 'cpu'")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the snapshots in DIR for later runs")
     options = parser.parse_args()
     parts = options.parts or PARTS
-    if unknown := set(parts) - set(PARTS):
+    if unknown := set(parts) - {*PARTS, soak.PART}:
         parser.error(f"no such part: {', '.join(sorted(unknown))}")
     print(f"Python {sys.version.split()[0]}, {describe_load()}", flush=True)
     for result in _run_benchmarks(parts, options):
@@ -130,6 +132,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from restore_end.run_benchmark(directory)
         if set(parts) & set(demo.PARTS):
             yield from demo.run_benchmark(parts, directory, quick)
+        if soak.PART in parts:
+            yield from soak.run_benchmark(directory, quick)
 
 
 if __name__ == "__main__":

@@ -20,8 +20,8 @@ def make_measuring_environment(directory: Path) -> dict[str, str]:
     }
 
 
-def start_dashboard(config: Path, directory: Path) -> TerminalProgram:
+def start_dashboard(config: Path, directory: Path, *flags: str) -> TerminalProgram:
     """Start the dashboard, with its own state for each lab."""
     env = make_measuring_environment(directory) | {"XDG_STATE_HOME": str(config.parent / "dashboard-state")}
-    argv = [sys.executable, "-m", "etcdtui", "--config", str(config)]
+    argv = [sys.executable, "-m", "etcdtui", "--config", str(config), *flags]
     return TerminalProgram(argv, env, columns=120, lines=36)

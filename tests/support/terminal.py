@@ -1,12 +1,10 @@
 """Runs a program in a pseudo-terminal, and measures when it prints a text or responds to a key."""
 
 import contextlib
-import fcntl
 import os
 import pty
 import re
 import signal
-import struct
 import subprocess
 import termios
 import threading
@@ -39,7 +37,7 @@ class TerminalProgram:
 
     def __init__(self, argv: Sequence[str], env: Mapping[str, str], *, columns: int, lines: int) -> None:
         self._pty, child_end = pty.openpty()
-        fcntl.ioctl(child_end, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
+        termios.tcsetwinsize(child_end, (lines, columns))
         self._blocks: list[tuple[float, bytes]] = []
         self._changed = threading.Condition()
         self._is_closed = False
@@ -68,6 +66,10 @@ class TerminalProgram:
         with contextlib.suppress(OSError):
             os.write(self._pty, keys.encode())
         return now
+
+    def resize(self, *, columns: int, lines: int) -> None:
+        termios.tcsetwinsize(self._pty, (lines, columns))
+        self.process.send_signal(signal.SIGWINCH)  # the terminal is not the program's controlling one
 
     def get_position(self) -> int:
         """Return the current position in the output, for ``wait_for_text``."""
