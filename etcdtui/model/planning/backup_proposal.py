@@ -150,7 +150,7 @@ def _find_newest_data(view: ClusterView, backups: Sequence[Backup]) -> Backup | 
     latest = next(iter(by_time), None)
     if latest is None or latest.revision is None:
         return latest
-    last_restored = max(backups, key=lambda backup: backup.prepared_at or 0.0)
+    last_restored = max(backups, key=lambda backup: (backup.is_made_by_restore, backup.prepared_at or 0.0))
     if last_restored.revision is not None and _was_restored_over(view, last_restored, latest):
         latest = last_restored
     comparable = (

@@ -1,5 +1,6 @@
 """The backups and hosts that are offered for a restore, and the progress of the survey."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast
 
@@ -8,13 +9,14 @@ import pytest
 from etcdtui.errors import Unreachable
 from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.cluster.storage.surviving_data import DataPosition
+from etcdtui.model.planning.backup_proposal import find_proposed_backup
 from etcdtui.procedures.restore.options import RestoreOptions, build_restore_options, list_host_options
 from etcdtui.procedures.restore.surveying import databases, survey, survey_data
 from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress
 from etcdtui.procedures.service import Operations
 from etcdtui.remote.etcd_data import DatabaseOnDisk
 from etcdtui.ui.restore.text import format_distinct_time, format_restorability_cell
-from tests.support.clusters.views import NOW
+from tests.support.clusters.views import NOW, make_member
 from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.restore.builders import (
     format_stamp,
@@ -54,6 +56,28 @@ def test_each_backup_is_listed_with_its_refusal_or_its_risks() -> None:
     for ago, expected in ((60, "It is torn"), (100, "is incomplete")):
         refusal = by_stamp[format_stamp(NOW - ago)].refusal
         assert refusal is not None and expected in refusal.message and refusal.hint
+
+
+@pytest.mark.parametrize(
+    ("prepared", "expected"), [("chosen", "newer"), ("undo", "undo"), ("undo chosen", "undo")]
+)
+def test_only_a_snapshot_that_an_undo_has_made_outranks_a_newer_backup(prepared, expected) -> None:
+    """The newer one is of the restored cluster, which is gone. Choosing an older backup changes nothing."""
+
+    def prepare(copy, seconds_ago):
+        files = tuple(replace(file, modified=NOW - seconds_ago) for file in copy.file_set.files)
+        file_set = replace(copy.file_set, directory="/b/restore-20260921-140000", files=files)
+        return replace(copy, file_set=file_set)
+
+    restored_members = (replace(make_member(1), id=0xB1),)
+    older = make_backup_copy(ago=90000, revision=300)
+    copies = {
+        "chosen": prepare(older, 60),
+        "undo": prepare(make_backup_copy(), 300),
+        "newer": make_backup_copy(ago=600, members=restored_members),
+    }
+    survey = make_restore_survey(older, copies["newer"], *map(copies.get, prepared.split()))
+    assert find_proposed_backup(remove_host_backups(survey.view)).stamp == copies[expected].file_set.stamp
 
 
 def test_offered_backups_can_be_planned_and_refused_backups_cannot() -> None:
