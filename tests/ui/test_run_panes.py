@@ -357,6 +357,17 @@ async def test_early_question_shows_the_command_of_its_own_step() -> None:
         assert "systemctl start kubelet" in driver.text and "runs this on masternode3" in driver.text
 
 
+@pytest.mark.parametrize("is_needed", [False, True])
+def test_question_that_was_answered_early_is_announced_again_after_a_needed_step_is_skipped(is_needed):
+    plan = make_repair_plan()
+    plan = replace(plan, steps=(Step("first", "Prepare", ""), *plan.steps))
+    run = replay_events(plan, [replace(START_QUESTION, step="first", gate=replace(START_GATE, step="start"))])
+    run.record_answer(UserAnswer(UserChoice.PROCEED, step="first"))
+    run.apply_event(StepChanged("first", StepState.SKIPPED, not_needed=not is_needed))
+    run.apply_event(Progress("start", 1.0, awaiting="Checking"))
+    assert run.upcoming_gate == (START_GATE if is_needed else Gate())
+
+
 async def test_step_that_asks_before_its_usual_time_does_not_call_that_a_time_limit() -> None:
     plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:

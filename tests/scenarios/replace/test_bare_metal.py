@@ -34,7 +34,7 @@ from tests.support.procedures.bare_metal import (
     start,
     wait_for_state,
 )
-from tests.support.procedures.replacements import list_phrases
+from tests.support.procedures.replacements import list_keys, list_phrases
 from tests.support.procedures.unchecked import replace_unchecked
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
@@ -94,6 +94,19 @@ def test_host_is_not_deleted_while_its_server_answers_despite_the_confirmation(s
     user = User(takes_backup=False).at("switch off", StepState.RUNNING, lambda: kill_bmc(cluster))
     assert etcdtui.run(plan, user).ending is Ending.STOPPED
     assert user.questions[-1].step == "detach" and get_host(cluster) and not cluster.metal.events
+
+
+@CI
+def test_early_phrase_for_a_host_does_not_outlive_its_run(simulate):
+    cluster, etcdtui = start(simulate)
+    plan = plan_replacement(etcdtui)
+    keys = list_keys(plan)
+    etcdtui.run(plan, make_user(cluster).leave_at(keys[keys.index("switch off") - 1], StepState.DONE))
+    assert OLD_HOST in list_phrases(etcdtui.user)
+    cluster.patch_object(BARE_METAL_HOSTS, OLD_HOST, {"spec": {"online": False}})  # that step asks no more
+    etcdtui.wait(60)
+    etcdtui.resume(plan, make_user(cluster).leave_at("delete host", StepState.RUNNING))
+    assert OLD_HOST in list_phrases(etcdtui.user)
 
 
 @CI

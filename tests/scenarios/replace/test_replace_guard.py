@@ -51,6 +51,7 @@ from tests.support.procedures.replacements import (
     list_keys,
     list_phrases,
     list_written,
+    lose_host_in_rollout,
     make_user,
     planned,
     watch_quorum,
@@ -66,16 +67,6 @@ GUARD_ON_COMMAND = (
 def assess(etcdtui, seconds=10):
     etcdtui.wait(seconds)
     return assess_cluster(diagnose_members(etcdtui.monitor))
-
-
-def lose_host_in_rollout(cluster, etcdtui):
-    """The revision is made before the operator notices, and its installer then waits for the lost node."""
-    cluster.store.patch(ETCDS, "cluster", build_redeployment_patch("by-hand"))
-    cluster.advance_until(lambda: not cluster.operators.rollout.is_done)
-    inject(cluster, OFF, NODE_3)
-    cluster.advance_until(lambda: NODE_3 in (cluster.operators.rollout.target or ()))
-    etcdtui.wait(300)
-    return etcdtui.plan(REQUEST)
 
 
 def test_guard_stays_on_and_the_plan_expects_no_outage(simulate):
@@ -433,6 +424,14 @@ def test_question_before_deleting_a_machine_says_if_its_host_cannot_be_asked(sim
     question = next(question for question in etcdtui.user.questions if question.step == "machine old")
     assert ("Not checked" in dict(question.gate.facts)) is is_restarted
     assert "prod-master-2" in list_written(cluster, "delete")
+
+
+@CI
+def test_host_that_cannot_be_checked_is_asked_about_only_when_its_machine_is_to_be_deleted(simulate):
+    _, etcdtui = simulate(planned(OFF, "old node"))
+    etcdtui.resume(etcdtui.prepared, make_user().leave_at("machine old", StepState.WAITING))
+    states = etcdtui.user.states
+    assert_in_order(states, ("secrets", StepState.DONE), ("machine old", StepState.WAITING))
 
 
 @CI

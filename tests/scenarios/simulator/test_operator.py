@@ -46,7 +46,9 @@ from tests.sim.faults import inject, start_rollout
 from tests.sim.files import MANIFESTS
 from tests.sim.operators import REAL_DELAYS
 from tests.sim.user import User
+from tests.support.prechecks import replacement
 from tests.support.procedures.fakes import FakeContext
+from tests.support.procedures.replacements import lose_host_in_rollout
 from tests.support.procedures.unchecked import replace_unchecked
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
@@ -370,7 +372,7 @@ def wait_for_old_cluster(etcdtui, decision):
     decision = replace(decision, accept=(AcceptableRisk(HAS_QUORUM_RISK, "", "", ""),))
     result = poll(etcdtui, undo_steps.make_wait_for_old_cluster_step(decision).goal.check)[-1]
     assert result.allowed, result.reason
-    return result.facts[INCOMPLETE_FACT]
+    return result.facts.get(INCOMPLETE_FACT)
 
 
 def test_undo_waits_for_the_operator_and_reports_that_the_quorum_guard_is_off(restored):
@@ -391,12 +393,37 @@ def test_undo_does_not_wait_for_a_rollout_to_a_node_that_is_down(restored):
     assert incomplete == f"the rollout is waiting for {NODE_3}, which is not Ready"
 
 
+def test_undo_holds_its_wait_if_the_old_cluster_looks_unhealthy(restored):
+    cluster, etcdtui, decision = restored(is_run=False)
+    inject(cluster, "wal", NODE_3)
+    started = cluster.now
+    wait_for_old_cluster(etcdtui, decision)
+    assert cluster.now - started >= STEADY_SECONDS
+
+
 # -- A replacement
 
 
 def replace_member(cluster, etcdtui):
     inject(cluster, "wal", NODE_3)
     etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)))
+
+
+@ci
+@pytest.mark.parametrize(
+    ("make_plan", "is_held"),
+    [
+        (replacement.replace_crashing_member, False),
+        (replacement.exchange_member, True),
+        (replacement.remove_surplus_member, True),
+        (lose_host_in_rollout, True),
+    ],
+)
+def test_replacement_holds_after_the_last_rollout_only_if_a_node_leaves_last(simulate, make_plan, is_held):
+    goal = simulate(make_plan)[1].prepared.get_step("whole").goal
+    _, settled = simulate()
+    *waiting, last = poll(settled, goal.check)
+    assert last.allowed and any("another rollout follows" in result.reason for result in waiting) == is_held
 
 
 @ci

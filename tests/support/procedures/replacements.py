@@ -3,7 +3,8 @@
 import functools
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab.object_store import MACHINES
+from etcdtui.lab.object_store import ETCDS, MACHINES
+from etcdtui.openshift.operators import build_redeployment_patch
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_3
@@ -31,6 +32,16 @@ def planned(fault, left_after=""):
         return plan
 
     return prepare
+
+
+def lose_host_in_rollout(cluster, etcdtui):
+    """The revision is made before the operator notices, and its installer then waits for the lost node."""
+    cluster.store.patch(ETCDS, "cluster", build_redeployment_patch("by-hand"))
+    cluster.advance_until(lambda: not cluster.operators.rollout.is_done)
+    inject(cluster, OFF, NODE_3)
+    cluster.advance_until(lambda: NODE_3 in (cluster.operators.rollout.target or ()))
+    etcdtui.wait(300)
+    return etcdtui.plan(REQUEST)
 
 
 def lose_two_of_five(cluster, etcdtui):

@@ -165,6 +165,19 @@ class TestLateRead:
         assert stream.closed.wait(WAIT_TIMEOUT) and not watcher._has_pending_read
         assert state.view().endpoints[0].reads.value is not None
 
+    @pytest.mark.parametrize(("pending_seconds", "fault"), [(0.0, None), (600.0, Fault.NO_QUORUM_READ)])
+    def test_slow_link_excuses_a_read_only_until_it_has_been_pending_for_longer(self, pending_seconds, fault):
+        state = make_single_endpoint_state()
+        state.get_max_round_trip = lambda host: 300.0
+        watcher = EndpointWatcher(URL, state, QueryHostSelector(state, lambda: None), lambda *_: None, bool)
+        _, late_read, _ = self.start_late_read()
+        late_read.started_at -= pending_seconds
+        watcher._late_read, watcher._has_leader = late_read, True
+        watcher._record_read_times("m1", 0.002, None, None)
+        late_read.close()
+        problem = state.get_endpoint(URL).reads.problem
+        assert (problem and problem.fault) is fault
+
     def test_error_response_finishes_the_read_without_a_duration(self):
         stream, late_read, durations = self.start_late_read()
         stream.answer(b'{"error": "etcdserver: request timed out", "code": 14}', b"503 Service Unavailable")

@@ -10,6 +10,7 @@ import pytest
 from etcdtui.errors import AuthFailed, HostKeyChanged, TimedOut
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.jobs.job_follower import NO_STATUS
@@ -191,6 +192,15 @@ class TestGate:
             make_procedure(*steps), journal, UserAnswer(UserChoice.STOP), context=make_context()
         )
         assert finished.ending is Ending.STOPPED
+
+    def test_later_phrase_is_not_asked_before_a_manual_task_is_done(self, journal: Journal) -> None:
+        goal = Goal(make_passing_check(), 9)
+        task = make_check_step(action=ManualTask(), goal=goal, effects=Effect.STOPS_ETCD)
+        plan = make_procedure(task, make_command_step(gate=PHRASE_GATE))
+        user = FakeUser()
+        user.reactions.append((lambda event: bool(getattr(event, "gate", None)), Engine.leave))
+        run_procedure(plan, journal, user=user)
+        assert [question.step for question in user.questions if question.gate] == ["short"]
 
     def test_wrong_phrase_is_rejected_and_the_prompt_is_repeated(self, journal: Journal) -> None:
         answers = (answer_proceed("masternode3"), answer_proceed(""), answer_proceed(" masternode2 "))
