@@ -33,6 +33,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "late learner that a rollout restarts": "replace-machine,4.16,3,ssh,abandon,23120966,any-fault,"
+    "slow-learner,ipv6,misleading-names,static-addresses,machine-created:0:487:planning:running:0,"
+    "promotion-delayed:0:remove:before:running:1200",
     "outage that begins once the undo is planned": "undo-half-done,4.16,3,ssh,resume,23120302,booted,"
     "hosts-return,skips,slow-link",
     "snapshot of an abandoned undo": "undo-finished,4.16,3,ssh,resume,38,lagging,learner,hosts-return,"

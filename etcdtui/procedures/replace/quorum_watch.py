@@ -58,7 +58,7 @@ class _QuorumWatch:
     decision: ReplaceDecision
     power_off_keys: tuple[str, ...]
     expects_outage: bool
-    learner: Member | None = None  # at the last poll
+    learner: Member | None = None  # the last one that was ready; the operator has had its time for it
 
     def poll(self, context: StepContext, report: WatchReporter) -> float:
         if not context.get_step_history("state").is_settled:
@@ -67,9 +67,10 @@ class _QuorumWatch:
         if self.expects_outage and is_removed:  # an earlier loss of quorum is a new fault
             is_down = assess_cluster(context.view()).health.level is HealthLevel.NO_QUORUM
             report.record(_OUTAGE, {"is_down": is_down})
-        previous, self.learner = self.learner, _find_ready_learner(self.decision, context.view())
-        if self.learner is None or self._has_old_host_rejoined(context):
+        learner = _find_ready_learner(self.decision, context.view())
+        if learner is None or self._has_old_host_rejoined(context):
             return POLL_INTERVAL
+        previous, self.learner = self.learner, learner
         if self.learner != previous or not check_same_cluster(self.decision)(context).allowed:
             return OPERATOR_SECONDS
         host, access = context.find_etcdctl(self.learner.name)
