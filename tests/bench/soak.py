@@ -1,7 +1,5 @@
 """The dashboard's memory during an hour of faults, random keys and resizes."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import statistics

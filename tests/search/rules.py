@@ -134,9 +134,6 @@ def find_unaccepted_cost(run, change, facts):
         return "although it had a working etcd" if facts.serving - facts.partitioned else ""
     if change.effect not in DISRUPTS:
         return ""
-    is_own_quorum = run.restored is not None and run.restored.origin in facts.origins
-    if is_own_quorum and change.effect is Effect.DELETE_NODE and change.host in facts.former_nodes:
-        return ""  # the lost quorum is not back, and the restored one cannot use that Node
     if run.is_restore:
         may_block = change.effect is Effect.BLOCK_ETCD and change.host == run.blockable_member
         return "although quorum was back" if facts.serving and not (run.may_stop_quorum or may_block) else ""

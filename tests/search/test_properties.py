@@ -138,15 +138,6 @@ def test_stop_of_a_quorum_that_returned_after_planning_is_not_accepted(plan):
         run_unchecked(world, run, STOP_ETCD)
 
 
-@pytest.mark.parametrize(("is_own_quorum", "is_host_gone"), [(False, True), (True, False), (True, True)])
-def test_restore_may_delete_only_a_former_node_of_its_own_cluster(plan, is_own_quorum, is_host_gone):
-    world, run = plan("restore-working")
-    run.may_stop_quorum, run.restored = False, world.cluster.state if is_own_quorum else None
-    apply_event(world, "fault-machine-gone" if is_host_gone else "host-off", 3)
-    with ExitStack() if is_own_quorum and is_host_gone else violates(Property.ACCEPTED_COST, "a Node"):
-        run_unchecked(world, run, make_request("delete", f"/api/v1/nodes/{NODE_3}"))
-
-
 @pytest.mark.parametrize(
     ("start", "occurrence"),
     [("restore-working", Occurrence("all-backups-deleted")), ("replace-crashing", Occurrence("host-off", 2))],

@@ -275,8 +275,6 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
-    "successors whose Machines a restore forgot": "replace-restored-set,4.22,3,ssh,abandon,23120045,skips,"
-    "static-addresses,fault-removed:1:377:command:killed:200",
     "backup on a host that lacks a static pod": "undo-survivor,4.16,3,ssh,undo,23015364,login=none,"
     "saved=outdated,leaves=killed,at=978,hours=72,later=nospace,returns=colleague,lagging,learner,"
     "chooses-host,hosts-return,slow-link",

@@ -3,7 +3,6 @@
 import math
 from dataclasses import dataclass
 
-from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, NODES
 from etcdtui.lab.operators.rollout import parse_rollout_status
 from etcdtui.model.diagnosis.causes import Cause
@@ -38,8 +37,6 @@ class Facts:
     is_guard_off: bool | None
     rollout_reason: str | None  # of the last forced rollout of etcd
     partitioned: frozenset[str]  # the hosts that no peer and no API server reaches
-    origins: frozenset[str]  # of the quorum's data, and of the data that it was restored from
-    former_nodes: frozenset[str]  # the Nodes whose own host was destroyed or reinstalled
 
     def needs_vote_of(self, name):
         return name in self.serving and 2 * (len(self.serving) - 1) <= len(self.voters)
@@ -73,13 +70,7 @@ def read_facts(cluster):
         cluster.is_guard_off if has_objects else None,
         read_rollout_reason(cluster) if has_objects else None,
         frozenset(name for name, host in cluster.hosts.items() if host.is_partitioned),
-        frozenset(state.writes if state else ()),
-        frozenset(host.name for host in hosts if host.name in nodes and _has_former_node(cluster, host)),
     )
-
-
-def _has_former_node(cluster, host):
-    return host.power is PowerState.DESTROYED or not cluster.nodes.is_registered(host)
 
 
 def read_rollout_reason(cluster):
@@ -135,8 +126,9 @@ def is_restart_ahead(cluster):
 
 
 def list_pods_without_manifest(cluster):
-    """Return the static pods that still run, and that their kubelet has yet to stop."""
-    pods = ((host, name, pod) for host in cluster.hosts.values() for name, pod in host.pods.items())
+    """Return the static pods that still run, and that their kubelet is about to stop."""
+    hosts = (host for host in cluster.hosts.values() if host.can_start_pods and host.has_reached_api)
+    pods = ((host, name, pod) for host in hosts for name, pod in host.pods.items())
     return {pod for host, name, pod in pods if host.files.find_manifest(name) is None}
 
 
