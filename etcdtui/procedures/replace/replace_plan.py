@@ -355,7 +355,7 @@ def _include_other_lost_machines(
     for node in other_nodes[: decisions[-1].missing_voter_count]:
         if any(node.machine and node.machine.name == other.platform.machine for other in planned):
             continue
-        if node.is_usable:  # no kubelet revives a Machine that has failed
+        if not (node.machine and node.machine.failed):  # no kubelet revives such a Machine
             _require_silent_host(context, node)
         decision = _build_further_decision(ReplaceRequest(node=node.name), context, node, judgement, planned)
         members = tuple(member for member in decision.members if member.id not in removed_ids)
