@@ -98,9 +98,7 @@ def test_caches_and_an_informer_follow_each_restore(tmp_path):
 
         complete(monitor, operations.plan(UndoRequest(restore.id)), journal)
         wait_until_all_clients_see(informer, {"a", "b"})
-        assert FindingCode.BACKUP_OLD in read_finding_codes(), "the only backup is from before the restores"
-        run_etcdtui("ssh", "backup")
-        assert FindingCode.BACKUP_OLD not in read_finding_codes()
+        assert FindingCode.BACKUP_GOOD in read_finding_codes(), "the undo ends with a backup"
 
         # The first backup is now two raised revisions behind.
         request = RestoreRequest(operations.survey_for_restore(), restore.decision.backup.stamp)
