@@ -33,6 +33,8 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "rollout that starts beside a hung voter": "repair-voting,4.16,3,ssh,resume,23121951,update=minor,"
+    "backup-on-each-host,rollout-starts:0:974:decision:running:0",
     "late learner that a rollout restarts": "replace-machine,4.16,3,ssh,abandon,23120966,any-fault,"
     "slow-learner,ipv6,misleading-names,static-addresses,machine-created:0:487:planning:running:0,"
     "promotion-delayed:0:remove:before:running:1200",

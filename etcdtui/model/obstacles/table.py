@@ -88,6 +88,7 @@ from etcdtui.model.obstacles.restart_rules import (
     Restart,
     accept_restarts,
     accept_rollout_before_exchange,
+    accept_rollout_beside_hung_target,
     is_other_node,
     is_target,
     is_voting_peer,
@@ -245,6 +246,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.APPROVE_REQUESTS: (accept_update_beside_rollout,),
     Action.RESTART_HUNG: (
         require_quorum_without_hung_target,
+        accept_rollout_beside_hung_target,
         *_REPAIR,
         accept_restarts(_UPDATE_OR_DELETION, is_target),
     ),

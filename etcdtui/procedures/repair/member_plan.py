@@ -21,6 +21,7 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.slowness.next_leader import choose_next_leader, explain_keeping_leader
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.obstacles.postponement_rules import POSTPONEMENT_CODES
+from etcdtui.model.obstacles.restart_rules import can_rollout_meet_restart
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
 from etcdtui.model.planning.outage import RESTART_OUTAGE_SECONDS, Outage, describe_outage
 from etcdtui.model.planning.risks import list_risks, make_outage_risk
@@ -124,7 +125,7 @@ class RepairRequest:
         )
         obstacles = member_checks.make_intent(decision).list_obstacles(view)
         decision = replace(
-            decision, accept=list_risks(obstacles), outage=_estimate_outage(view, diagnosis.cause)
+            decision, accept=list_risks(obstacles), outage=_estimate_outage(view, member_id, diagnosis.cause)
         )
         try:
             decision = repair.decide(cluster, probe, decision)
@@ -152,7 +153,7 @@ def _restarts_etcd(cause: Cause) -> bool:
     return repair is not None and repair.kind in (RepairKind.RESTART_HUNG, RepairKind.RESTART_FROZEN)
 
 
-def _estimate_outage(view: ClusterView, cause: Cause) -> Outage | None:
+def _estimate_outage(view: ClusterView, member_id: int, cause: Cause) -> Outage | None:
     """Return what restarting etcd costs if quorum needs every member."""
     quorum = assess_cluster(view).health.quorum
     if has_trait(cause, Trait.CERTIFICATE) and quorum.voters == quorum.needed:
@@ -160,6 +161,8 @@ def _estimate_outage(view: ClusterView, cause: Cause) -> Outage | None:
         return Outage(quorum.voters * RESTART_OUTAGE_SECONDS, when)
     if _restarts_etcd(cause) and quorum.voters == 1:
         return Outage(RESTART_OUTAGE_SECONDS, "while their only member restarts")
+    if _restarts_etcd(cause) and can_rollout_meet_restart(view, member_id):
+        return Outage(RESTART_OUTAGE_SECONDS, "if the rollout restarts another member meanwhile")
     # A stopped kubelet has not noticed that the manifest of its API server is gone.
     if view.api_gap is None and (
         len(list_hosts_without_pod(view, "kube-apiserver")) == quorum.voters > 0

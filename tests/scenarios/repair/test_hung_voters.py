@@ -5,12 +5,15 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.lab.object_store import ETCDS
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.restore_pod import RestorePod
+from etcdtui.model.planning.outage import Outage
 from etcdtui.model.problems import hung_voter
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
+from tests.search.by_hand import redeploy
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.support.procedures.replacements import watch_quorum
@@ -48,6 +51,18 @@ def test_hung_member_that_is_one_of_two_is_restarted_by_hand(simulate):
     etcdtui.complete(etcdtui.plan(BackupRequest()))
     cluster.hosts[NODE_2].end_etcd(137)
     assert assess_cluster(etcdtui.wait(240)).health.quorum.healthy == 2
+
+
+@pytest.mark.parametrize("size", [3, 5])
+def test_restart_during_a_rollout_announces_an_outage_unless_a_second_vote_is_spare(simulate, size):
+    cluster, etcdtui = simulate(size=size)
+    cluster.hosts[NODE_3].etcd.ignores_clients = True
+    etcdtui.wait(150)
+    redeploy(cluster, ETCDS)
+    etcdtui.wait(30)
+    plan = etcdtui.plan(RepairRequest(0xA3))
+    is_asked = any(risk.key == Refusal.OUTAGE for risk in plan.decision.accept)
+    assert is_asked == isinstance(plan.outage, Outage) == (size == 3)
 
 
 def test_of_two_hung_members_the_leader_is_restarted_last(simulate):
