@@ -277,6 +277,9 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "pause beside an off host that has no Node": "replace-half-none,4.14,3,ssh,resume,23122186,ipv6,"
+    "failing-installer,fault-removed:1:298:before:cancelled:20,locks-taken-during-outage:0:239:before:away:0,"
+    "restored-by-hand:2:218:question:killed:200",
     "backup on a host that lacks a static pod": "undo-survivor,4.16,3,ssh,undo,23015364,login=none,"
     "saved=outdated,leaves=killed,at=978,hours=72,later=nospace,returns=colleague,lagging,learner,"
     "chooses-host,hosts-return,slow-link",

@@ -3,6 +3,8 @@
 Only the restore's own pause is resumed. An older one may have become the administrator's.
 """
 
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.platform import PoolFacts
 from etcdtui.openshift.api_objects import POOLS_PATH, parse_pools
 from etcdtui.openshift.permissions import make_permission
@@ -37,6 +39,14 @@ def resume_pools(context: StepContext, report: Reporter, decision: RestoreTarget
     if pools and pool_steps.is_settled(context.refresh_view(pool_steps.POLL_TIMEOUT)):
         writes = [pool_steps.plan_write(pool.name, decision.stamp, paused=False) for pool in pools]
         send_writes(context, report, lambda _: writes)
+
+
+def does_resumption_await_rollout(context: StepContext) -> bool:
+    """A rollout can finish if the restored cluster does not miss the hosts that are off."""
+    view = context.view()
+    health = assess_cluster(view).health
+    is_complete = not health.expected_members and health.quorum.fault_tolerance > 0
+    return has_paused_pools(context) and is_complete and is_rollout_due(view) is True
 
 
 def has_paused_pools(context: StepContext) -> bool:

@@ -61,7 +61,12 @@ from etcdtui.procedures.restore.steps.checks.discarded_entries import (
 )
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, make_test_watch_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_step
-from etcdtui.procedures.restore.steps.paused_pools import POOL_PERMISSION, list_pool_tasks, resume_pools
+from etcdtui.procedures.restore.steps.paused_pools import (
+    POOL_PERMISSION,
+    does_resumption_await_rollout,
+    list_pool_tasks,
+    resume_pools,
+)
 from etcdtui.procedures.restore.steps.restart_ovn import was_ovn_restarted
 from etcdtui.procedures.restore.steps.rollout import describe_operator_problem, get_expected_node_names
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
@@ -150,7 +155,9 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
     An etcd-only restore waits for the operator in a separate step, and no operator can settle while a host is
     off.
     """
-    if decision.etcd_only or decision.missing_nodes:
+    if decision.missing_nodes:
+        return _check_healthy_with_hosts_off(decision)
+    if decision.etcd_only:
         return _check_cluster_healthy(decision)
     wait = OperatorWait(
         check_control_plane_settled, members=_check_members_healthy(decision), is_operator_back=True
@@ -161,6 +168,13 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
         return _check_cluster_healthy(decision)(context) if settled.allowed else settled
 
     return check
+
+
+@deferred
+def _check_healthy_with_hosts_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    if does_resumption_await_rollout(context):
+        return CheckResult(False, "Updates of the nodes can resume only after etcd's rollout.")
+    return _check_cluster_healthy(decision)(context)
 
 
 @deferred
