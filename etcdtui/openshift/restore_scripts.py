@@ -21,7 +21,6 @@ from etcdtui.shell import load_script
 from etcdtui.text import join_with_and, sanitize
 
 QUORUM_RESTORE_POD = "quorum-restore-pod.yaml"
-MAX_SCRIPT_BYTES = 60_000  # real scripts have about 6,000
 
 _REPORT_SCRIPT = load_script("restore/report")
 

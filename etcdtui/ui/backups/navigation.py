@@ -23,7 +23,6 @@ RESTORE_EFFECT_NOTE = (
     "A restore brings back the removed objects and discards what was added or changed since."
 )
 OLDER_BACKUPS_NOTE = "Deleted before this backup? :recover NAMESPACE also searches older backups."
-DOWNLOAD_HINT = "Download one first: open it from :backups, then press b."
 
 
 class BackupActions(BaseApp):
