@@ -49,7 +49,8 @@ def make_repair_plan(*argv: str) -> Procedure:
         gate=START_GATE,
         goal=Goal(lambda _: pytest.fail("the test plays the engine"), timeout=120.0),
     )
-    return replace(fakes.make_backup_plan(), steps=(step,))
+    wait = Step("follow", "Wait for masternode3 to catch up", "", goal=step.goal)
+    return replace(fakes.make_backup_plan(), steps=(step, wait))
 
 
 def make_earlier_backup(**seconds_by_step: float) -> RunRecord:
@@ -378,7 +379,7 @@ async def test_step_that_asks_before_its_usual_time_does_not_call_that_a_time_li
 
 async def test_footer_names_the_action_of_a_question_whose_checks_are_running() -> None:
     plan = make_repair_plan()
-    plan = replace(plan, steps=(*plan.steps, Step("wait", "Wait for etcd", "")))
+    plan = replace(plan, steps=(*plan.steps, replace(plan.steps[0], key="again")))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:
         await driver.start_plan()
         await driver.emit([Progress("start", 1.0, awaiting="Checking")])

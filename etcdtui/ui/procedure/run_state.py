@@ -263,11 +263,12 @@ class DisplayedRun:
 
     @property
     def step_to_confirm_with_plan(self) -> Step | None:
-        """The only step, if starting the plan may also confirm it."""
+        """The only step that acts or asks, if starting the plan may also confirm it."""
         step, *other_steps = self.procedure.steps
         is_plain_question = step.gate.kind is GateKind.CONFIRM and step.make_gate is None
         is_new_plan = not (self.has_started or self.resumed or self.procedure.warning)
-        return step if is_plain_question and is_new_plan and not other_steps else None
+        has_more = any(other.action or other.gate.kind is not GateKind.NONE for other in other_steps)
+        return step if is_plain_question and is_new_plan and not has_more else None
 
     @property
     def is_question_already_confirmed(self) -> bool:
