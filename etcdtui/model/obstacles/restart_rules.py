@@ -11,11 +11,8 @@ from functools import partial
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.operators.open_items import is_rollout_due
-from etcdtui.model.cluster.operators.quorum_guard import is_guard_blocking
+from etcdtui.model.cluster.operators.open_items import can_rollout_meet_restart, is_rollout_due
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, NodeFacts
-from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import (
     OUTAGE_ACCEPTANCE,
     Acceptance,
@@ -181,14 +178,6 @@ def accept_rollout_before_exchange(situation: Situation) -> Iterator[Obstacle]:
     """Once the member is leaving, rollouts are part of its exchange."""
     if is_voting_target(situation, situation.node.name) and not situation.node.is_being_deleted:
         yield from accept_restarts(Restart.ETCD_ROLLOUT)(situation)
-
-
-def can_rollout_meet_restart(view: ClusterView, member_id: int | None) -> bool:
-    """A hung member may have the vote that lets the operator restart another, and is down for a minute."""
-    health, operator = assess_cluster_health(view), view.platform.seen_etcd_operator
-    other_votes = sum(row.is_voting for row in health.members if row.member.id != member_id)
-    is_held = not operator.nodes_behind and is_guard_blocking(operator, health)
-    return other_votes == health.quorum.needed and not is_held and is_rollout_due(view) is True
 
 
 def accept_rollout_beside_hung_target(situation: Situation) -> Iterator[Obstacle]:

@@ -10,7 +10,11 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.member_state import MemberHealth
-from etcdtui.model.cluster.operators.open_items import find_restore_pods, list_hosts_without_pod
+from etcdtui.model.cluster.operators.open_items import (
+    can_rollout_meet_restart,
+    find_restore_pods,
+    list_hosts_without_pod,
+)
 from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
@@ -21,7 +25,6 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.slowness.next_leader import choose_next_leader, explain_keeping_leader
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.obstacles.postponement_rules import POSTPONEMENT_CODES
-from etcdtui.model.obstacles.restart_rules import can_rollout_meet_restart
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
 from etcdtui.model.planning.outage import RESTART_OUTAGE_SECONDS, Outage, describe_outage
 from etcdtui.model.planning.risks import list_risks, make_outage_risk

@@ -297,3 +297,11 @@ def format_redeployment_command(pod: str) -> str:
     """Return the command with which a user makes the operator of a static pod install a new revision."""
     patch = """'{"spec":{"forceRedeploymentReason":"recovery-'$(date +%s)'"}}'"""
     return f"oc patch {pod.replace('-', '')} cluster --type=merge -p {patch}"
+
+
+def can_rollout_meet_restart(view: ClusterView, member_id: int | None) -> bool:
+    """A hung member may have the vote that lets the operator restart another, and is down for a minute."""
+    health, operator = assess_cluster_health(view), view.platform.seen_etcd_operator
+    other_votes = sum(row.is_voting for row in health.members if row.member.id != member_id)
+    is_held = not operator.nodes_behind and is_guard_blocking(operator, health)
+    return other_votes == health.quorum.needed and not is_held and is_rollout_due(view) is True
