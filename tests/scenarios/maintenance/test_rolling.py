@@ -267,7 +267,7 @@ def test_cleared_reason_for_a_redeployment_is_seen_by_a_new_process(night, tmp_p
     etcdtui.take_backup()
     with mock.patch.object(cluster.operators, "step"):
         cluster.store.patch(ETCDS, "cluster", build_redeployment_patch(""))
-        assert "an etcd rollout is pending" in run_command(cluster, tmp_path, f"maintenance {NODE_2}").text
+        assert "An etcd rollout is pending" in run_command(cluster, tmp_path, f"maintenance {NODE_2}").text
 
 
 def test_checklist_that_is_stopped_before_any_reboot_leaves_no_open_run_and_no_reservation(night):
