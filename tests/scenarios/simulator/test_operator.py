@@ -372,7 +372,7 @@ def wait_for_old_cluster(etcdtui, decision):
     decision = replace(decision, accept=(AcceptableRisk(HAS_QUORUM_RISK, "", "", ""),))
     result = poll(etcdtui, undo_steps.make_wait_for_old_cluster_step(decision).goal.check)[-1]
     assert result.allowed, result.reason
-    return result.facts.get(INCOMPLETE_FACT)
+    return result.facts[INCOMPLETE_FACT]
 
 
 def test_undo_waits_for_the_operator_and_reports_that_the_quorum_guard_is_off(restored):
@@ -397,7 +397,7 @@ def test_undo_holds_its_wait_if_the_old_cluster_looks_unhealthy(restored):
     cluster, etcdtui, decision = restored(is_run=False)
     inject(cluster, "wal", NODE_3)
     started = cluster.now
-    wait_for_old_cluster(etcdtui, decision)
+    assert poll(etcdtui, undo_steps.make_wait_for_old_cluster_step(decision).goal.check)[-1].allowed
     assert cluster.now - started >= STEADY_SECONDS
 
 
