@@ -9,12 +9,11 @@ tier when pytest is given no path.
 import functools
 import re
 from collections.abc import Container, Iterable
-from contextlib import suppress
-from importlib import import_module
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
+from hypothesis.internal import constants_ast
 
 EXAMPLES_PER_TIER = {"quick": 20, "ci": 100, "all": 500}
 TIERS = tuple(EXAMPLES_PER_TIER)
@@ -41,10 +40,8 @@ def pytest_configure(config: pytest.Config) -> None:
     )
     settings.load_profile(tier)
     if tier != "all":
-        # Hypothesis would parse every imported module for constants to try. That takes each worker many
-        # seconds, and the examples would depend on which files it has run before.
-        with suppress(ImportError):  # the module is private, so a later version may not have it
-            import_module("hypothesis.internal.conjecture.providers").is_local_module_file = lambda _: False
+        # Hypothesis would parse all that a test imports for constants to try, which takes many seconds.
+        constants_ast.is_local_module_file = lambda _: False
 
 
 def scale_examples(factor: float) -> settings:

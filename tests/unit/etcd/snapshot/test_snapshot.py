@@ -3,6 +3,7 @@
 import os
 import random
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -240,9 +241,10 @@ def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(seed, good
 
 @given(data=st.binary(max_size=3 * PAGE_SIZE))
 @example(data=b"BZh")
+@example(data=b"$ANSIBLE_VAULT;")
 @scale_examples(0.5)
-def test_arbitrary_bytes_fail_verification(data):
-    with tempfile.TemporaryDirectory() as directory:
+def test_arbitrary_bytes_fail_verification_or_are_refused(data):
+    with tempfile.TemporaryDirectory() as directory, suppress(UnreadableDatabase):
         path = write_snapshot_file(Path(directory), data)
         assert not verify_snapshot(path).is_good
 
