@@ -32,6 +32,7 @@ from etcdtui.text import format_count, join_with_and, sanitize
 
 RESTARTING_OPERATORS = (*CONTROL_PLANE_OPERATORS, "machine-config")
 _WAIT_HINT = "Wait until it has finished."
+_ROLLOUT_QUESTION = "an etcd rollout is pending"
 
 
 class Restart(Flag):
@@ -78,7 +79,7 @@ class _RestartRule:
             yield from self._report_departures(situation, nodes)
             yield from self._report_pools(situation, nodes)
         elif Restart.UPDATE in self.signs:
-            yield from self._report_unread(situation, "a node is being updated or deleted", nodes)
+            yield from self.report_unread(situation, "a node is being updated or deleted", nodes)
         if Restart.ETCD_ROLLOUT in self.signs:
             yield from self._report_rollouts(situation)
 
@@ -99,9 +100,7 @@ class _RestartRule:
                 reason = format_as_clause(departure.reason)
                 yield self._make_obstacle(code, reason, departure.step.message, acceptance)
         if Restart.DELETION in self.signs:
-            yield from self._report_unread(
-                situation, "the Machine of a node is being deleted", facts.machines
-            )
+            yield from self.report_unread(situation, "the Machine of a node is being deleted", facts.machines)
 
     def _report_pools(self, situation: Situation, nodes: Sequence[NodeFacts]) -> Iterator[Obstacle]:
         """A pool also reports "updating" for a node that is merely new, cordoned or not Ready."""
@@ -109,7 +108,7 @@ class _RestartRule:
             return
         facts = situation.view.platform
         question = "the machine-config operator is about to update nodes"
-        yield from self._report_unread(situation, question, facts.pools)
+        yield from self.report_unread(situation, question, facts.pools)
         relevant = [n for n in nodes if self.covers(situation, n.name) or is_target(situation, n.name)]
         if any(node.update for node in relevant):
             return  # one node is updated at a time, so no other is next
@@ -144,12 +143,12 @@ class _RestartRule:
             reason = "an etcd rollout is pending"
         else:
             sources = (facts.etcd_operator, facts.operators, facts.revision_voters)
-            yield from self._report_unread(situation, "an etcd rollout is pending", *sources)
+            yield from self.report_unread(situation, _ROLLOUT_QUESTION, *sources)
             return
         acceptance = Acceptance("Accept a stuck rollout", "rollout is stuck")
         yield self._make_obstacle(Refusal.ROLLOUT_RUNNING, reason, _WAIT_HINT, acceptance)
 
-    def _report_unread(self, situation: Situation, question: str, *facts: object) -> Iterator[Obstacle]:
+    def report_unread(self, situation: Situation, question: str, *facts: object) -> Iterator[Obstacle]:
         for source in list_unknown(*facts):
             if self.kind is ObstacleKind.WARNING or source.reason is UnknownReason.NOT_CONFIGURED:
                 continue
@@ -181,7 +180,10 @@ def accept_rollout_before_exchange(situation: Situation) -> Iterator[Obstacle]:
 
 
 def accept_rollout_beside_hung_target(situation: Situation) -> Iterator[Obstacle]:
-    if can_rollout_meet_restart(situation.view, situation.node.member_id):
+    can_meet = can_rollout_meet_restart(situation.view, situation.node.member_id)
+    if isinstance(can_meet, Unknown):
+        yield from accept_restarts(Restart.ETCD_ROLLOUT).report_unread(situation, _ROLLOUT_QUESTION, can_meet)
+    elif can_meet:
         reason = "an etcd rollout can restart another member before this one is back"
         yield Obstacle(Refusal.OUTAGE, reason, kind=ObstacleKind.RISK, acceptance=OUTAGE_ACCEPTANCE)
 

@@ -164,7 +164,7 @@ def _estimate_outage(view: ClusterView, member_id: int, cause: Cause) -> Outage 
         return Outage(quorum.voters * RESTART_OUTAGE_SECONDS, when)
     if _restarts_etcd(cause) and quorum.voters == 1:
         return Outage(RESTART_OUTAGE_SECONDS, "while their only member restarts")
-    if _restarts_etcd(cause) and can_rollout_meet_restart(view, member_id):
+    if get_repair_action(cause) is Action.RESTART_HUNG and can_rollout_meet_restart(view, member_id) is True:
         return Outage(RESTART_OUTAGE_SECONDS, "if the rollout restarts another member meanwhile")
     # A stopped kubelet has not noticed that the manifest of its API server is gone.
     if view.api_gap is None and (

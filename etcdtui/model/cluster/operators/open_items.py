@@ -299,9 +299,9 @@ def format_redeployment_command(pod: str) -> str:
     return f"oc patch {pod.replace('-', '')} cluster --type=merge -p {patch}"
 
 
-def can_rollout_meet_restart(view: ClusterView, member_id: int | None) -> bool:
+def can_rollout_meet_restart(view: ClusterView, member_id: int | None) -> bool | Unknown:
     """A hung member may have the vote that lets the operator restart another, and is down for a minute."""
     health, operator = assess_cluster_health(view), view.platform.seen_etcd_operator
     other_votes = sum(row.is_voting for row in health.members if row.member.id != member_id)
     is_held = not operator.nodes_behind and is_guard_blocking(operator, health)
-    return other_votes == health.quorum.needed and not is_held and is_rollout_due(view) is True
+    return other_votes == health.quorum.needed and not is_held and is_rollout_due(view)

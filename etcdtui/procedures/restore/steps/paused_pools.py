@@ -4,8 +4,9 @@ Only the restore's own pause is resumed. An older one may have become the admini
 """
 
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.operators.open_items import is_rollout_due
+from etcdtui.model.cluster.operators.open_items import describe_blocked_rollout, is_rollout_due
 from etcdtui.model.cluster.platform import PoolFacts
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.openshift.api_objects import POOLS_PATH, parse_pools
 from etcdtui.openshift.permissions import make_permission
 from etcdtui.procedures.engine.api_writes import send_writes
@@ -41,12 +42,13 @@ def resume_pools(context: StepContext, report: Reporter, decision: RestoreTarget
         send_writes(context, report, lambda _: writes)
 
 
-def does_resumption_await_rollout(context: StepContext) -> bool:
-    """A rollout can finish if the restored cluster does not miss the hosts that are off."""
+def does_resumption_await_rollout(context: StepContext) -> bool | Unknown:
+    """A rollout that is not stuck can finish if the restored cluster does not miss the hosts that are off."""
     view = context.view()
     health = assess_cluster(view).health
     is_complete = not health.expected_members and health.quorum.fault_tolerance > 0
-    return has_paused_pools(context) and is_complete and is_rollout_due(view) is True
+    can_finish = is_complete and describe_blocked_rollout(view) is None
+    return has_paused_pools(context) and can_finish and is_rollout_due(view)
 
 
 def has_paused_pools(context: StepContext) -> bool:

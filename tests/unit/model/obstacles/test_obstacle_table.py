@@ -178,3 +178,14 @@ def test_due_rollout_is_unknown_once_the_member_list_is_outdated():
     assert is_rollout_due(view) is False
     outdated = replace(view, members=replace(view.members, read_at=view.now - 600))
     assert is_rollout_due(outdated).subject == "the member list"
+
+
+def test_restart_of_a_hung_voter_names_a_rollout_that_is_due_or_unread():
+    view = make_maintenance_ready_view()
+    assert ask(view, Action.RESTART_HUNG) == []
+    (due,) = ask(with_facts(view, revision_voters=frozenset({0xA1})), Action.RESTART_HUNG)
+    assert (due.code, due.kind) == ("outage", ObstacleKind.RISK)
+    unread = without_parts(view, ApiPart.ETCD_OPERATOR, reason=UnknownReason.FAILED)
+    assert (ObstacleKind.UNCHECKED, ApiPart.ETCD_OPERATOR.subject) in [
+        (obstacle.kind, obstacle.source.subject) for obstacle in ask(unread, Action.RESTART_HUNG)
+    ]

@@ -152,8 +152,8 @@ class _RecoveryHostAccess:
 def _make_cluster_health_check(decision: RestoreTargets) -> Check:
     """Return the final health check, which first waits for the operator where that applies.
 
-    An etcd-only restore waits for the operator in a separate step, and no operator can settle while a host is
-    off.
+    An etcd-only restore waits for the operator in a separate step. While a host is off, the operators may
+    never settle, so only a rollout that keeps the pools paused is waited for.
     """
     if decision.missing_nodes:
         return _check_healthy_with_hosts_off(decision)
@@ -172,9 +172,13 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
 
 @deferred
 def _check_healthy_with_hosts_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    if does_resumption_await_rollout(context):
+    is_awaited = does_resumption_await_rollout(context)
+    if is_awaited is True:
         return CheckResult(False, "Updates of the nodes can resume only after etcd's rollout.")
-    return _check_cluster_healthy(decision)(context)
+    result = _check_cluster_healthy(decision)(context)
+    if result.allowed and isinstance(is_awaited, Unknown):
+        return check_without(is_awaited, result.reason)
+    return result
 
 
 @deferred
