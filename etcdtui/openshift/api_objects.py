@@ -27,7 +27,7 @@ from etcdtui.model.cluster.platform import (
 )
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, VersionFacts
 from etcdtui.model.cluster.restore_pod import recognize_restore_pod
-from etcdtui.openshift import machine_api, operator_quotes, quorum_guard
+from etcdtui.openshift import machine_api, operator_quotes, ovn, quorum_guard
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at
 
 NAMESPACE = "openshift-etcd"
@@ -372,6 +372,7 @@ def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
         uid=text_at(meta, "uid"),
         update_report=text_at(meta, "annotations", f"{_MACHINE_CONFIG_GROUP}/reason"),
         message=ready.message if ready and ready.status != "True" else "",
+        chassis_id=text_at(meta, "annotations", ovn.CHASSIS_ANNOTATION),
     )
 
 

@@ -33,6 +33,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "old Node that a restore by hand brings back": "replace-metal-new,4.19,3,api,undo,23122651,any-fault,"
+    "ipv6,command-reply-lost:3:988:wait:killed:200,restored-by-hand:1:988:wait:killed:0,"
+    "api-request-dropped:0:283:before:paused:0",
     "rollout that starts beside a hung voter": "repair-voting,4.16,3,ssh,resume,23121951,update=minor,"
     "backup-on-each-host,rollout-starts:0:974:decision:running:0",
     "late learner that a rollout restarts": "replace-machine,4.16,3,ssh,abandon,23120966,any-fault,"

@@ -146,6 +146,7 @@ def read_host_facts(cluster, host, *, has_host_access):
         return etcd_pod.drop_host_only_facts(facts)
     return replace(
         facts,
+        chassis_id=host.chassis_id,
         backup_disk=host.disk,
         job_directory_fault="" if host.disk.free else describe_job_directory_fault(f"full {LAYOUT.jobs}"),
         manifests=tuple(host.files.list_directory(LAYOUT.manifests)),

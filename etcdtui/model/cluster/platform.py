@@ -164,6 +164,7 @@ class HostFacts:
     booted_at: float | None = field(default=None, compare=False)  # by the local clock
     manifest_copies: tuple[ManifestCopy, ...] | Unknown = ()
     boot_id: str = ""  # empty if it was not read
+    chassis_id: str = ""  # of Open vSwitch; empty if it was not read
     reservation: Reservation | Unknown | None = None
 
     def clock_agrees_with(self, offset: float, error: float, limit: float = MAX_CLOCK_SKEW_SECONDS) -> bool:
@@ -227,6 +228,7 @@ class NodeFacts:
     uid: str = field(default="", compare=False)
     update_report: str = ""  # why its update fails, according to the machine-config operator
     message: str = field(default="", compare=False)  # of its Ready condition, unless it is Ready
+    chassis_id: str = field(default="", compare=False)  # of the only host that OVN-Kubernetes accepts for it
 
     @property
     def is_kubelet_silent(self) -> bool:

@@ -266,6 +266,10 @@ def _has_node_of_former_host(view: ClusterView, node: ClusterNode) -> bool:
     created_at = (node.api_node.changed_at if node.api_node else None) or view.now
     if node.machine and node.machine.provisioning:
         return created_at < (node.machine.changed_at or 0.0)
+    # An older reading may be of the former host.
+    current = get_seen(view.observe_host_files(node.host), None) if node.host else None
+    if current and current.chassis_id and node.api_node and node.api_node.chassis_id:
+        return current.chassis_id != node.api_node.chassis_id
     host = node.host.facts.value if node.host else None
     is_blank = host is not None and host.has_host_access and not (host.manifests or host.has_backup_script)
     # A new Node has been NotReady since its creation.

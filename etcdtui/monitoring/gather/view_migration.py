@@ -12,7 +12,7 @@ from etcdtui.model.backups.locations import BackupCopy, LocationView
 from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
-from etcdtui.model.cluster.platform import HostFacts, OperatorFacts, PoolFacts
+from etcdtui.model.cluster.platform import HostFacts, NodeFacts, OperatorFacts, PoolFacts
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, PartialLists, PlatformFacts, VersionFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
@@ -156,6 +156,8 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(HostFacts, "reservation"),
         Added(EtcdOperatorFacts, "redeployment_reason", ""),
         Added(PlatformFacts, "is_redeployment_pending", False),
+        Added(HostFacts, "chassis_id", ""),
+        Added(NodeFacts, "chassis_id", ""),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -196,6 +196,7 @@ def parse_full_probe(
         former_members=parse_member_ids(sections.get("former", ())),
         booted_at=request_times.started - int(uptime) if uptime.isdecimal() and len(uptime) < 12 else None,
         boot_id=_parse_boot_id(sections),
+        chassis_id=sanitize(get_first_line(sections, "chassis")),
     )
 
 

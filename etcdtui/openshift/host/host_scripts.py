@@ -9,6 +9,7 @@ import shlex
 
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.openshift import etcd_pod
+from etcdtui.openshift.ovn import CHASSIS_ID_PATH
 from etcdtui.openshift.paths import UPDATE_BACKUPS_PATH, Layout
 from etcdtui.shell import load_script
 
@@ -97,6 +98,7 @@ def build_full_probe_script(
         last_facts.listing_digest if last_facts and last_facts.certificates else "",
         layout.resolve("/proc"),
         layout.former_members_file,
+        layout.resolve(CHASSIS_ID_PATH),
     )
 
 

@@ -2,7 +2,7 @@
 # Arguments: data, backups, manifests, host certificates, backup script, jobs, client tools, node, maximum
 # number of certificates, maximum number of files, another directory of backups, the configuration of
 # corosync, static pod resources, the directory of OpenShift's own backups, the digest at which the
-# certificates were last read, the directory /proc, the file of former members.
+# certificates were last read, the directory /proc, the file of former members, the file of the chassis ID.
 # A run repeats this on every host before each step, so it avoids starting programs where the shell can do.
 . ./common.sh
 . ../common/crictl.sh
@@ -17,7 +17,7 @@
 
 data=$1 backups=$2 manifests=$3 host=$4 script=$5 jobs=$6 tools=$7 node=$8 most=$9
 shift; files=$9; shift; also=$9; shift; corosync=$9; shift; resources=$9; shift; updates=$9
-shift; last_digest=$9; shift; proc=$9; shift; former=$9
+shift; last_digest=$9; shift; proc=$9; shift; former=$9; shift; chassis=$9
 # report: prints each line of the text $2 after the keyword $1.
 report() {
   rest=${2:+$2$nl}
@@ -58,6 +58,7 @@ if [ -d "$data" ]; then
   done
 fi
 [ ! -f "$former" ] || report former "$(tail -n 40 "$former")"
+read -r chassis_id 2>/dev/null <"$chassis" && report chassis "$chassis_id"
 pods='etcd kube-apiserver kube-controller-manager kube-scheduler'
 set --
 for file in "$manifests"/*; do

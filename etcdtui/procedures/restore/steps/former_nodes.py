@@ -13,8 +13,7 @@ from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.openshift import ovn
 from etcdtui.openshift.api_objects import NODES_PATH
-from etcdtui.openshift.json_values import text_at
-from etcdtui.openshift.node_lists import fetch_by_name, fetch_control_plane_nodes
+from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.openshift.permissions import make_permission
 from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.changes import StepChange
@@ -142,13 +141,14 @@ def _list_former_namesakes(
     context: StepContext, decision: RestoreTargets, nodes: Sequence[NodeFacts]
 ) -> list[NodeFacts]:
     """List the Nodes that are seen to have another chassis ID than the host with their name."""
-    former = []
-    for host in decision.stopped_nodes:
-        for item in fetch_by_name(context.get_api_client().get_list, NODES_PATH, [host.node]):
-            stored_id = text_at(item, "metadata", "annotations", ovn.CHASSIS_ANNOTATION)
-            if stored_id and _read_chassis_id(context, host) not in ("", stored_id):
-                former += [node for node in nodes if node.uid == text_at(item, "metadata", "uid")]
-    return former
+    return [
+        node
+        for host in decision.stopped_nodes
+        for node in nodes
+        if node.name == host.node
+        and node.chassis_id
+        and _read_chassis_id(context, host) not in ("", node.chassis_id)
+    ]
 
 
 def _read_chassis_id(context: StepContext, host: ControlPlaneNode) -> str:
