@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.obstacles.obstacle import OUTAGE_ACCEPTANCE, Obstacle
+from etcdtui.model.obstacles.obstacle import OUTAGE_ACCEPTANCE, Acceptance, Obstacle
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,18 +23,19 @@ class AcceptableRisk:
 
 
 def list_risks(obstacles: Iterable[Obstacle]) -> tuple[AcceptableRisk, ...]:
-    """Return the obstacles that the user can accept, in the form in which a decision stores them."""
+    """Return the obstacles that the user can accept, in the form in which a decision stores them.
+
+    Those with the same acceptance are one risk, because its phrase is typed once.
+    """
+    sentences: dict[tuple[Refusal, Acceptance], list[str]] = {}
+    for obstacle in obstacles:
+        if obstacle.acceptance:
+            sentences.setdefault((obstacle.code, obstacle.acceptance), []).append(obstacle.sentence)
     return tuple(
         AcceptableRisk(
-            obstacle.code,
-            acceptance.title,
-            obstacle.sentence,
-            acceptance.phrase,
-            acceptance.node,
-            acceptance.causes,
+            code, acceptance.title, " ".join(reasons), acceptance.phrase, acceptance.node, acceptance.causes
         )
-        for obstacle in obstacles
-        if (acceptance := obstacle.acceptance)
+        for (code, acceptance), reasons in sentences.items()
     )
 
 

@@ -42,13 +42,15 @@ def resume_pools(context: StepContext, report: Reporter, decision: RestoreTarget
         send_writes(context, report, lambda _: writes)
 
 
-def does_resumption_await_rollout(context: StepContext) -> bool | Unknown:
+def does_resumption_await_rollout(context: StepContext, stamp: str) -> bool | Unknown:
     """A rollout that is not stuck can finish if the restored cluster does not miss the hosts that are off."""
     view = context.view()
     health = assess_cluster(view).health
     is_complete = not health.expected_members and health.quorum.fault_tolerance > 0
     can_finish = is_complete and describe_blocked_rollout(view) is None
-    return has_paused_pools(context) and can_finish and is_rollout_due(view)
+    pools = view.platform.pools
+    may_be_ours = isinstance(pools, Unknown) or any(pool.pause_mark == stamp for pool in pools)
+    return has_paused_pools(context) and may_be_ours and can_finish and is_rollout_due(view)
 
 
 def has_paused_pools(context: StepContext) -> bool:

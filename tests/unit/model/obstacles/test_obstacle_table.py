@@ -13,6 +13,7 @@ from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.obstacles.table import RULES_BY_ACTION, list_obstacles
 from etcdtui.model.planning.node_maintenance import check_take_down
+from etcdtui.model.planning.risks import list_risks
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import UnknownReason
@@ -189,3 +190,10 @@ def test_restart_of_a_hung_voter_names_a_rollout_that_is_due_or_unread():
     assert (ObstacleKind.UNCHECKED, ApiPart.ETCD_OPERATOR.subject) in [
         (obstacle.kind, obstacle.source.subject) for obstacle in ask(unread, Action.RESTART_HUNG)
     ]
+
+
+def test_two_reasons_for_an_outage_are_one_risk():
+    pool = PoolFacts("master", 3, 1, updating=True)
+    view = with_facts(make_maintenance_ready_view(), nodes_behind=("masternode1",), pools=(pool,))
+    (risk,) = list_risks(ask(view, Action.RESTART_HUNG))
+    assert "before this one is back" in risk.sentence and "update of the nodes" in risk.sentence

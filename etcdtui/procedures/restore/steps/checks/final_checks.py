@@ -172,7 +172,7 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
 
 @deferred
 def _check_healthy_with_hosts_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    is_awaited = does_resumption_await_rollout(context)
+    is_awaited = does_resumption_await_rollout(context, decision.stamp)
     if is_awaited is True:
         return CheckResult(False, "Updates of the nodes can resume only after etcd's rollout.")
     result = _check_cluster_healthy(decision)(context)

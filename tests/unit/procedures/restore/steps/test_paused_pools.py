@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from etcdtui.model.cluster.platform import PoolFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.restore.steps.paused_pools import does_resumption_await_rollout
@@ -15,14 +16,16 @@ class PausedContext(FakeContext):
         return ["master"]
 
 
-def ask(view):
-    return does_resumption_await_rollout(PausedContext(view))
+def ask(view, pause_mark="ours"):
+    pool = PoolFacts("master", 3, 3, updating=False, paused=True, pause_mark=pause_mark)
+    return does_resumption_await_rollout(PausedContext(with_facts(view, pools=(pool,))), "ours")
 
 
 def test_only_a_due_rollout_is_awaited():
     view = make_maintenance_ready_view()
     assert ask(view) is False
     assert ask(with_facts(view, nodes_behind=("masternode1",))) is True
+    assert ask(with_facts(view, nodes_behind=("masternode1",)), pause_mark="another run's") is False
 
 
 def test_unread_operator_is_not_taken_for_an_idle_one():
