@@ -1,7 +1,7 @@
 """A full database, repaired through the API.
 
-This runs after the replacement: the rig's raft log is so short that a new member replays all of it, and what
-is written here would take it beyond the quota.
+No replacement may follow on these nodes: the rig's raft log is so short that a new member replays all of it,
+and what is written here would take it beyond the quota.
 """
 
 import pytest

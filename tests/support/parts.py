@@ -47,6 +47,7 @@ PARTS = (
     Part("rig-worst-day", ("rig/test_worst_day.py",)),
     Part("rig-power-cut", ("rig/test_power_cut.py",)),
     Part("rig-replace", ("rig/test_replace",)),
+    Part("rig-rolling", ("rig/test_rolling.py",)),  # it is refused for 15 minutes after another test's crash
     Part("rig-other", ("rig/",)),
 )
 PART_BY_NAME = {part.name: part for part in PARTS}
