@@ -37,7 +37,7 @@ STARTS_BY_SETTING = {
     "4.19,3,ssh": "restore-working restore-quorum undo-half-done undo-finished replace-crashing "
     "replace-machine replace-metal-same exchange-set repair-process repair-certificate repair-host "
     "defragment nospace backup backup-download backup-upload backup-fetch prune leadership maintenance "
-    "leftovers csrs guard",
+    "leftovers csrs guard rolling prepare",
     "4.16,3,ssh": "restore-outage restore-survivor",
     "4.19,3,api": "replace-crashing",
 }

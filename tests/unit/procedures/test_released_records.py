@@ -24,7 +24,6 @@ from etcdtui.procedures.restore.undo.undo_files import locate_moved_files
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
 from tests.support.records import RELEASED, read_released_headers, record_plan
 
-ADDED_SINCE = {"recover", "prepare", "rolling"}
 RELEASES = sorted(path.stem.removeprefix("journal-") for path in RELEASED.glob("journal-*.jsonl"))
 # They cover no wording, and what a run did cannot change. Add one for each release, but never update one.
 CHANGE_DIGESTS = {
@@ -38,6 +37,7 @@ CHANGE_DIGESTS = {
     "0.7.0": "60fbc2395fd9",
     "0.8.0": "7cd6668b365d",
     "0.9.0": "d90bbd900307",
+    "0.10.0": "266fe79ffbae",
 }
 # Once all parameters are junk, records of one kind with the same parameter names are alike.
 DISTINCT_HEADERS = list(
@@ -93,7 +93,8 @@ def restore(tmp_path):
 
 
 def test_sample_journals_cover_every_kind_of_procedure_that_was_released():
-    assert {header["procedure"] for header in RELEASED_HEADERS} == set(KINDS) - ADDED_SINCE
+    headers = (header for release in RELEASES for header in read_released_headers(release))
+    assert {header["procedure"] for header in headers} == set(KINDS)
 
 
 @pytest.mark.parametrize("release", CHANGE_DIGESTS)
