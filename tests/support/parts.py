@@ -47,7 +47,8 @@ PARTS = (
     Part("rig-worst-day", ("rig/test_worst_day.py",)),
     Part("rig-power-cut", ("rig/test_power_cut.py",)),
     Part("rig-replace", ("rig/test_replace",)),
-    Part("rig-rolling", ("rig/test_rolling.py",)),  # it is refused for 15 minutes after another test's crash
+    # For 15 minutes after another test has made etcd crash, no member may be interrupted.
+    Part("rig-steady", ("rig/test_rolling.py", "rig/test_space.py", "rig/test_status.py")),
     Part("rig-other", ("rig/",)),
 )
 PART_BY_NAME = {part.name: part for part in PARTS}
