@@ -2,6 +2,7 @@
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.lock import RunNeeds
+from etcdtui.openshift.etcd_pod import has_exec_prefix
 from etcdtui.procedures.engine.cluster_changes import list_changed_hosts
 from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.procedure import Procedure, Step
@@ -40,7 +41,8 @@ def list_run_needs(run: RunRecord, procedure: Procedure) -> RunNeeds:
         hosts = []
     given_up = {*procedure.retired_hosts, *procedure.keep_off}
     needed_hosts = tuple(host for host in dict.fromkeys(hosts) if host not in given_up)
-    return RunNeeds(needed_hosts, tuple(stores), has_debug_pods=bool(procedure.debug_pods))
+    has_pods = bool(procedure.debug_pods) or any(has_exec_prefix(step.argv) for step in procedure.steps)
+    return RunNeeds(needed_hosts, tuple(stores), has_debug_pods=has_pods)
 
 
 def was_blocked(run: RunRecord) -> bool:

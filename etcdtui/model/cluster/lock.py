@@ -62,7 +62,7 @@ class RunNeeds:
 
     hosts: tuple[str, ...] = ()
     stores: tuple[str, ...] = ()
-    has_debug_pods: bool = False  # otherwise, it was planned for SSH
+    has_debug_pods: bool = False  # or uses etcd's own pods; otherwise, it was planned for SSH
 
 
 @dataclass(frozen=True, slots=True)

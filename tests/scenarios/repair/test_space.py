@@ -6,11 +6,13 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.run_access import find_access_step
 from etcdtui.model.sources.failures import Fault, SourceFailure
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
+from etcdtui.procedures.run_needs import read_run_needs
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.console import YesFlag
@@ -86,6 +88,15 @@ def test_defrag_through_the_api_takes_host_locks_and_has_a_longer_timeout_than_e
     plan = fragmented("defragment", ssh=False)[1].plan(DefragmentRequest())
     step = plan.get_step("defragment a2")
     assert plan.needs_locks and "--command-timeout=1800s" in step.argv and step.action.timeout > 1800
+
+
+@each_kind
+def test_run_that_was_planned_without_ssh_does_not_ask_for_it_to_be_resumed(fragmented, kind):
+    _, etcdtui = fragmented(kind, ssh=False)
+    plan = etcdtui.plan(REQUESTS[kind])
+    etcdtui.run(plan, User().leave_at("defragment a2", StepState.RUNNING))
+    needs = read_run_needs(etcdtui.journal.read_run(plan.id))
+    assert needs.hosts and find_access_step(etcdtui.wait(10), needs, "procedure") is None
 
 
 def test_nospace_repair_without_ssh_warns_that_there_is_no_backup_and_no_lock(fragmented):
