@@ -15,7 +15,6 @@ from etcdtui.errors import NotAllowed
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import StepChanged, UserAnswer
-from etcdtui.procedures.engine.finished import Finished
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
@@ -38,7 +37,7 @@ def main(configuration, state, kind, name=""):
             time.sleep(0.5)
     events = SimpleQueue()
     handle = operations.run(plan, events.put)
-    while not isinstance(event := events.get(), Finished):
+    while not hasattr(event := events.get(), "ending"):  # its class is not in the same module in each version
         if isinstance(event, StepChanged):
             print_event(step=event.step, state=event.state.value, message=event.message)
             if event.choices:
