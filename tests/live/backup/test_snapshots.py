@@ -71,7 +71,8 @@ class SnapshotRecorder:
         self.recorded = RecordedSnapshots(version, binaries)
         self._directory = directory
         self._login_args: tuple[str, ...] = ()
-        context = ssl.create_default_context(cafile=str(self.cluster.authority.ca))
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the default one requires key identifiers
+        context.load_verify_locations(self.cluster.authority.ca)
         context.load_cert_chain(*map(str, self.cluster.client))
         self._http = http.client.HTTPSConnection(
             "127.0.0.1", self.cluster.clients["m1"], timeout=WAIT_TIMEOUT, context=context
