@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, TextIO
 
 from etcdtui.cli.terminal_output import ColouredText, Tone, apply_colours
@@ -23,4 +24,5 @@ def print_cluster_name(view: ClusterView, as_json: bool, out: TextIO | None = No
     """Print the first line of an answer in text."""
     if not as_json:
         line = ColouredText("Cluster: ", (sanitize(view.name), Tone.STRONG))
-        print(apply_colours(line, out), file=out, flush=True)
+        with suppress(OSError):  # a run goes on without its output, and an answer fails at its next line
+            print(apply_colours(line, out), file=out, flush=True)
