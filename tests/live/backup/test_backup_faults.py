@@ -411,7 +411,7 @@ def test_backup_killed_at_every_step_resumes_and_takes_a_single_snapshot(
             refused = backup_lab.run_etcdtui("backup", "--host", "nobody", "--json")
             assert refused.returncode == 64 and "There is no host nobody" in refused.stderr
             line, command = refused.stderr.splitlines()[:2]
-            assert interruption.message.partition(" ago")[0][:-4] in line
+            assert "was interrupted" in line and f"at “{run.last_step.title}”" in line
             assert f"etcdtui --config {backup_lab.config} resume {run.id}" in command
         args = ("resume", "--yes", "--json")
         for old in (backup_lab.local_directory).glob("*/*"):
