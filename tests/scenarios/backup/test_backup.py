@@ -187,3 +187,14 @@ def test_plain_backup_is_not_uploaded_to_a_share_that_everybody_can_read(simulat
     finished = timer.run(timer.plan(BackupRequest()))
     assert "Everybody can read nas" in finished.message and not list(share.iterdir())
     assert timer.monitor.refresh_backup_listings(10).known_backups[0].is_verified
+
+
+def test_download_starts_although_its_first_request_is_lost(simulate):
+    cluster, etcdtui = simulate()
+    plan = etcdtui.plan(BackupRequest())
+    host = cluster.hosts[plan.decision.host]
+    user = User().at("bring", StepState.RUNNING, lambda: setattr(host, "lost_requests", 1))
+    etcdtui.complete(plan, user)
+    assert host.lost_requests == 0 and not any(
+        question.state is StepState.FAILED for question in user.questions
+    )

@@ -30,10 +30,12 @@ from etcdtui.procedures.backup.downloads.host_files import fetch_from_host
 from etcdtui.procedures.backup.downloads.verify_download import OUTCOME_SYMBOLS, verify_downloaded_files
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
+from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.remote.host_download import HostFileSpec
 from etcdtui.text import format_size
 
 DOWNLOAD_RECORD_FILE = ".arrival.json"
+_LISTING_RETRY_TIMEOUT = 15.0  # seconds; after that, a new backup on another member is quicker
 BackupPathsResolver = Callable[[StepContext], BackupPaths]
 
 
@@ -99,7 +101,13 @@ def resolve_backup_paths(context: StepContext, decision: BackupDecision) -> Back
 @deferred_work
 def download_backup_files(context: StepContext, report: Reporter, decision: BackupDecision) -> CheckResult:
     """Download both files, hashing them in transit, and compare the digests with the host's."""
-    backup = decision.require_backup(context)
+    deadline = context.now() + _LISTING_RETRY_TIMEOUT
+    backup = retry_while_unreachable(
+        report,
+        lambda: decision.require_backup(context),
+        decision.host,
+        has_time=lambda: context.now() < deadline,
+    )
     backup_paths = _choose_paths(context, backup.stamp, decision.host)
     sources = [HostFileSpec(f"{backup.directory}/{file.name}", file.size) for file in backup.files]
     downloaded_files = fetch_from_host(
