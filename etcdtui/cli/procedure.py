@@ -6,6 +6,7 @@ import argparse
 import json
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
@@ -149,7 +150,8 @@ def plan_and_run(
             print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
         if not as_json:
-            print_access_faults(cluster.view())
+            with suppress(OSError):  # a run goes on without its output
+                print_access_faults(cluster.view())
         if dry_run or not yes:
             return show_plan(procedure, cluster.view(), dry_run=dry_run, as_json=as_json)
         return run_to_completion(

@@ -13,7 +13,7 @@ from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.name_fields import names_to_json, print_cluster_name
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, open_cluster, print_refusal, run_to_completion
-from etcdtui.cli.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.cli.terminal_output import print_line, print_wrapped, wrap_for_terminal
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
@@ -124,7 +124,7 @@ def resume_procedure(
                     print_wrapped(Advice("etcdtui:", unattributed_run.message), sys.stderr)
                 if not interrupted and (notice := sanitize(_describe_foreign_run(operations), 4000)):
                     if not as_json:
-                        print_wrapped(notice)
+                        print(wrap_for_terminal(notice))
                         return EXIT_OK
                     print_wrapped(f"etcdtui: {notice}", sys.stderr)
             if len(interrupted) != 1:
@@ -166,7 +166,7 @@ def _close_run(operations: Operations, run: Interruption, view: ClusterView, as_
     _require_closable(run)
     operations.abandon(run, CLOSE_REASON)
     event = {"event": "closed", "id": run.id, **names_to_json(view)}
-    print(json.dumps(event) if as_json else f"Closed the run {run.id}.")
+    print_line(json.dumps(event) if as_json else f"Closed the run {run.id}.")
     if tasks := run.abandoned_work.remaining_steps:
         print_wrapped(tasks, sys.stderr if as_json else sys.stdout)
     return EXIT_OK
