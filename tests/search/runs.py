@@ -110,7 +110,7 @@ class Run:
         if self.promised is None or state.count_missing_writes(self.promised):
             return False
         origin = self.promised.origin
-        return self.source is Source.SURVIVOR or state.writes[origin] == self.promised.writes[origin]
+        return self.source is Source.SURVIVOR or state.writes.get(origin) == self.promised.writes[origin]
 
     def accept(self, gate, *, has_quorum):
         """Note a confirmation. An undo announces that it stops whatever runs."""
