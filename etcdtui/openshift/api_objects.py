@@ -27,7 +27,7 @@ from etcdtui.model.cluster.platform import (
 )
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, VersionFacts
 from etcdtui.model.cluster.restore_pod import recognize_restore_pod
-from etcdtui.openshift import machine_api, operator_quotes, ovn, quorum_guard
+from etcdtui.openshift import machine_api, operator_quotes, quorum_guard
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at
 
 NAMESPACE = "openshift-etcd"
@@ -45,6 +45,8 @@ CONTROL_PLANE_LABELS = tuple(
 )
 _CONTROL_PLANE_POOLS = ("master", "arbiter")
 _POOL_CONDITIONS = ("NodeDegraded", "RenderDegraded", "Degraded", "Updating")  # the most serious first
+# A Node keeps the ID of the first host that ran OVN under its name, and a webhook refuses any other.
+CHASSIS_ANNOTATION = "k8s.ovn.org/node-chassis-id"
 _MACHINE_CONFIG_GROUP = "machineconfiguration.openshift.io"
 _AUXILIARY_POD_PREFIXES = ("etcd-quorum-guard", "etcd-guard", "installer-", "revision-pruner-")
 _SOME_AVAILABLE_PATTERN = re.compile(r"\A\s*(\d{1,3}) of (\d{1,3}) members are available")
@@ -372,7 +374,7 @@ def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
         uid=text_at(meta, "uid"),
         update_report=text_at(meta, "annotations", f"{_MACHINE_CONFIG_GROUP}/reason"),
         message=ready.message if ready and ready.status != "True" else "",
-        chassis_id=text_at(meta, "annotations", ovn.CHASSIS_ANNOTATION),
+        chassis_id=text_at(meta, "annotations", CHASSIS_ANNOTATION),
     )
 
 

@@ -22,9 +22,6 @@ PODS_PATH = f"/api/v1/namespaces/{NAMESPACE}/pods"
 CONTROL_PLANE_APP, NODE_APP = "ovnkube-control-plane", "ovnkube-node"
 DATABASE_DIRECTORY = "/var/lib/ovn-ic/etc"
 SERVICES = "ovs-vswitchd ovsdb-server"
-# A Node keeps the ID of the first host that ran OVN under its name, and a webhook refuses any other.
-CHASSIS_ANNOTATION = "k8s.ovn.org/node-chassis-id"
-CHASSIS_ID_PATH = "/etc/openvswitch/system-id.conf"  # ovs-ctl keeps the ID here
 READ_CHASSIS_COMMAND = ("ovs-vsctl", "--timeout=15", "get", "Open_vSwitch", ".", "external_ids:system-id")
 
 

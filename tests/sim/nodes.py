@@ -15,6 +15,7 @@ from etcdtui.lab.object_store import CSRS, NODES, PODS
 from etcdtui.lab.operators.provisioning import csrs
 from etcdtui.lab.operators.provisioning.node_joining import build_node_object
 from etcdtui.openshift import ovn
+from etcdtui.openshift.api_objects import CHASSIS_ANNOTATION
 from etcdtui.openshift.csrs import BOOTSTRAPPER
 from tests.sim.api import OVN_PODS
 from tests.sim.containers import format_log
@@ -83,7 +84,7 @@ class Nodes:
             return  # real operators see every deletion, and these look only once in a round
         if node is None and host.must_register:
             status = {"addresses": [{"type": "InternalIP", "address": host.address}]}
-            new_node = build_node_object(host.name, {ovn.CHASSIS_ANNOTATION: host.chassis_id})
+            new_node = build_node_object(host.name, {CHASSIS_ANNOTATION: host.chassis_id})
             document = self._store.create(NODES, {**new_node, "status": status})
             self._owners[document["metadata"]["uid"]] = host
             node = self._set_ready(host.name, "False")

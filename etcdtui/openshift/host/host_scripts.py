@@ -9,10 +9,10 @@ import shlex
 
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.openshift import etcd_pod
-from etcdtui.openshift.ovn import CHASSIS_ID_PATH
 from etcdtui.openshift.paths import UPDATE_BACKUPS_PATH, Layout
 from etcdtui.shell import load_script
 
+_CHASSIS_ID_PATH = "/etc/openvswitch/system-id.conf"  # ovs-ctl keeps the ID here
 MAX_CERTIFICATES = 24  # read on one host
 # exists where Pacemaker runs, as in a two-node cluster with fencing
 COROSYNC_CONFIG_PATH = "/etc/corosync/corosync.conf"
@@ -98,7 +98,7 @@ def build_full_probe_script(
         last_facts.listing_digest if last_facts and last_facts.certificates else "",
         layout.resolve("/proc"),
         layout.former_members_file,
-        layout.resolve(CHASSIS_ID_PATH),
+        layout.resolve(_CHASSIS_ID_PATH),
     )
 
 
