@@ -347,10 +347,9 @@ class Kill:
         for part in path: self.holder = getattr(self.holder, part)
         original, calls = getattr(self.holder, name), iter(range(1, 10**6))
         def killed(*args, **options):
-            is_target = next(calls) == when
-            if is_target and not after: os.kill(os.getpid(), signal.SIGKILL)
-            result = original(*args, **options)
-            if is_target: os.kill(os.getpid(), signal.SIGKILL)
+            if not after and next(calls) == when: os.kill(os.getpid(), signal.SIGKILL)
+            result = original(*args, **options)  # a call that raises is not counted
+            if after and next(calls) == when: os.kill(os.getpid(), signal.SIGKILL)
             return result
         setattr(self.holder, name, killed)
 Kill({where!r}, {when}, {after})
@@ -430,7 +429,7 @@ def test_backup_killed_at_every_step_resumes_and_takes_a_single_snapshot(
         f"{stamp}-{HOST}"
     ]
     nothing = backup_lab.run_etcdtui("resume")
-    assert (nothing.returncode, nothing.stdout) == (0, "Nothing on lab was interrupted.\n")
+    assert (nothing.returncode, nothing.stdout) == (0, "Cluster: lab\nNothing on lab was interrupted.\n")
 
 
 def _read_stamp(run: Any) -> str:
