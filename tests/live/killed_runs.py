@@ -52,16 +52,15 @@ def run_until_killed(
 def main(configuration: str, state: str, run: str, username: str = "", password: str = "") -> None:
     journal = Journal(Path(state) / "journal")
     plan = rebuild_for_resume(journal.read_run(run))
-    if username:
-        plan = supply_secrets(
-            plan, plan.decision.members[0], ServerChoice(username=username, password=password)
-        )
     cluster = Cluster(clusters.load_config(Path(configuration)).get_cluster(None), Path(state))
     cluster.start()
     cluster.wait(
         lambda view: bool(view.hosts) and all(host.link.read_at or host.link.problem for host in view.hosts),
         WAIT_TIMEOUT,
     )
+    if username:
+        choice = ServerChoice(username=username, password=password)
+        plan = supply_secrets(plan, plan.decision.members[0], choice, cluster)
     AutoAnsweredRun(LabMonitor(None, cluster, Path(state)), plan, journal).run()
     cluster.close()
 

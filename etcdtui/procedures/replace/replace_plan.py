@@ -175,7 +175,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     procedure = build(procedure_id, view.name, replacement, reasons)
     for decision in decisions:
         server = request.further_servers.get(decision.target.name, request.server)
-        procedure = supply_secrets(procedure, decision, server)
+        procedure = supply_secrets(procedure, decision, server, cluster)
     warnings = (
         _combine_warnings([decision.name for decision in decisions], [judgement, *other_judgements]),
         *dict.fromkeys(decision.platform.warning for decision in decisions),

@@ -15,7 +15,14 @@ from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.effects import Effect
-from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure, Step, StepContext, Write
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    KubernetesApi,
+    Procedure,
+    Step,
+    StepContext,
+    Write,
+)
 from etcdtui.procedures.replace.bare_metal.checks import advise_planning_again
 from etcdtui.procedures.replace.bare_metal.decision import NewHost
 from etcdtui.procedures.replace.bare_metal.new_server import list_supplied_secrets
@@ -57,12 +64,22 @@ def make_save_step(new: NewHost, supplied: Mapping[str, SecretData]) -> Step:
     )
 
 
-def supply_secrets(procedure: Procedure, decision: ReplaceDecision, choice: ServerChoice | None) -> Procedure:
-    """Hand the user's Secrets to the step that saves them, bypassing the decision."""
+def supply_secrets(
+    procedure: Procedure, decision: ReplaceDecision, choice: ServerChoice | None, cluster: ClusterAccess
+) -> Procedure:
+    """Hand the Secrets to the step that saves them, bypassing the decision.
+
+    The old host's are read now, because they may be deleted with it before the user has confirmed.
+    """
     hosts = decision.platform.bare_metal
-    if not (choice and hosts and hosts.new_host and hosts.new_host.secrets):
+    if not (choice and hosts and (new := hosts.new_host) and new.secrets):
         return procedure
-    saving = make_save_step(hosts.new_host, list_supplied_secrets(choice))
+    api = cluster.get_api_client()
+    copies = {
+        purpose: dict_at(fetch_object(api, HOST_SECRETS_PATH, new.secrets.get(name, "")), "data")
+        for purpose, name in manifests.list_secret_names(new.manifest["spec"]).items()
+    }
+    saving = make_save_step(new, copies | list_supplied_secrets(choice))
     steps = (
         replace(step, action=saving.action, already_done=saving.already_done)
         if step.key == decision.format_step_key(SAVE_KEY)
