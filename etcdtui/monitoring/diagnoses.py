@@ -18,9 +18,10 @@ from etcdtui.model.cluster.measurements.slowness import needs_profiling
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_api
-from etcdtui.model.cluster.probes.restart_loop import may_be_in_restart_loop
+from etcdtui.model.cluster.probes.restart_loop import MAX_LOOP_RUN_SECONDS, may_be_in_restart_loop
 from etcdtui.model.cluster.probes.stray_process import may_run_outside_pod
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
@@ -122,9 +123,14 @@ def list_members_to_diagnose(view: ClusterView) -> set[int]:
 def _find_suspect_members(view: ClusterView) -> set[int]:
     """Return the voting members that may be between two restarts or outside their pod, or whose hosts may
     show why the API is down.
+
+    A single recent crash matters only if the advice would otherwise be a renewal, which it holds back.
     """
-    voters = (row for row in assess_cluster(view).health.members if row.is_voting)
+    assessment = assess_cluster(view)
+    voters = [row for row in assessment.health.members if row.is_voting]
     ids = {row.member.id for row in voters if may_be_in_restart_loop(view, row) or may_run_outside_pod(row)}
+    if any(problem.cause is Cause.CERTIFICATE_EXPIRING for problem in assessment.problems):
+        ids |= {row.member.id for row in voters if row.pod and _has_restarted_recently(row.pod, view.now)}
     return ids | list_members_to_ask_about_api(view)
 
 
@@ -147,6 +153,10 @@ def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
             or (closed_ports and row.member.id in closed_ports.member_ids)
         )
     }
+
+
+def _has_restarted_recently(pod: PodFacts, now: float) -> bool:
+    return pod.etcd_exits > 0 and now - pod.ready_changed_at < MAX_LOOP_RUN_SECONDS
 
 
 def _is_crashing(pod: PodFacts, now: float) -> bool:

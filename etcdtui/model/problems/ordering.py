@@ -19,6 +19,7 @@ from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_node
 from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
+from etcdtui.model.cluster.probes.restart_loop import MAX_LOOP_RUN_SECONDS
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CanReturn, Cause, OnRestart, RecommendedAction, Trait, has_trait
@@ -26,7 +27,7 @@ from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.missing_member_rules import diagnose_membership
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
-from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.obstacles.postponement_rules import POSTPONEMENT_CODES
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.obstacles.table import WHOLE_CLUSTER, get_repair_action, list_obstacles
@@ -71,7 +72,19 @@ def list_problems(view: ClusterView) -> tuple[NodeProblem, ...]:
         for diagnosis in _list_diagnoses(view, health, node)
     ]
     ordered = _order_problems(view, health, problems)
+    if health.level is HealthLevel.NO_QUORUM:
+        ordered = tuple(_fall_back_to_quorum(view, health, ordered, problem) for problem in ordered)
     return tuple(_resolve_fallback(view, health, problems, problem) for problem in ordered)
+
+
+def _fall_back_to_quorum(
+    view: ClusterView, health: ClusterHealth, problems: Sequence[NodeProblem], problem: NodeProblem
+) -> NodeProblem:
+    """Without quorum, a host that stays down cannot be replaced, however long one waits."""
+    if problem.must_wait or problem.cause is not Cause.NODE_DOWN or problem.step.fallback is None:
+        return problem
+    others = [other for other in problems if other is not problem]
+    return replace(problem, step=replace(problem.step, fallback=choose_quorum_step(view, health, others)))
 
 
 def _resolve_fallback(
@@ -124,6 +137,7 @@ def _order_problems(
     # Members are stopped one at a time, because each stop uses up the same spare vote.
     later += [problem for problem in ready if has_trait(problem.cause, Trait.STOPS_MEMBER)][1:]
     ready = [_wait_for_operator_report(view, problem) for problem in ready if problem not in later]
+    ready = [_wait_for_crashed_member(view, health, problem) for problem in ready]
     waiting = (problem for problem in problems if problem not in chosen or problem in later)
     return (*ready, *(_defer_problem(view, health, problem, ready) for problem in waiting))
 
@@ -142,6 +156,18 @@ def _can_repair_despite(problem: NodeProblem, earlier: NodeProblem) -> bool:
     # Otherwise etcd may not start, so only its host can be repaired.
     is_host_condition = has_trait(problem.cause, Trait.COMES_FIRST | Trait.EARLY_WARNING)
     return is_host_condition and not has_trait(problem.cause, Trait.NEEDS_KUBELET)
+
+
+def _wait_for_crashed_member(view: ClusterView, health: ClusterHealth, problem: NodeProblem) -> NodeProblem:
+    """A renewal restarts every member, so it is refused until one that has crashed has stayed up."""
+    if _choose_action(health, problem) is not Action.RENEW_EXPIRING_CERTIFICATE:
+        return problem
+    blocker = find_blocker(list_obstacles(view, Action.RENEW_EXPIRING_CERTIFICATE, problem.node))
+    if blocker is None or blocker.code is not Refusal.MEMBER_UNHEALTHY:
+        return problem
+    message = Advice(blocker.message, "Then renew the certificates.")
+    step = replace(problem.step, kind=NextStepKind.WAIT, message=message, command="")
+    return replace(problem, step=replace(step, wait_seconds=MAX_LOOP_RUN_SECONDS))
 
 
 def _wait_for_operator_report(view: ClusterView, problem: NodeProblem) -> NodeProblem:

@@ -30,6 +30,9 @@ CI_STATES = (
     "refused/two/wrong-name,kubelet",
     "refused/same/disk-almost-full,port",
     "refused/around/load-balancer,wal",
+    "two/disk-full,expiring",
+    "refused/abandoned/metal/host-lost/host-deleted",
+    "refused/abandoned/last-host/kube-scheduler-1-stopped",
     "incident/certificates-copied-to-two/4.19",
     "incident/unstarted-and-damaged/4.16",
 )
