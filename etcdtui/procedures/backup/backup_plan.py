@@ -386,6 +386,7 @@ def _make_host_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]
                 explain=make_error_explainer(host, directory, script),
                 after_cancel=checks.check_no_leftover_files(decision),
                 retry_on=ETCDCTL_BUSY_ERROR,
+                repeatable=True,
             ),
             host=host,
             make_gate=checks.make_new_cluster_gate(cluster),

@@ -319,6 +319,8 @@ class _StepSequence:
             if already_done is not None:
                 return already_done
             command_result = self._execute_action(step, step_history)
+        elif _is_repeated_on_resume(step, step_history):
+            raise Retry
         else:  # the journal already has the command's exit code, so it does not run again
             was_terminated = step_history.cancelling and step_history.status != 0
             command_result = CommandOutcome(
@@ -525,3 +527,9 @@ class _StepSequence:
             return ""
         running_note = f" Its command may still be running on {self._busy_host}." if self._busy_host else ""
         return f"It stopped at “{self._current_step.title}”.{running_note}"
+
+
+def _is_repeated_on_resume(step: Step, step_history: StepHistory) -> bool:
+    """The user has seen this failure, and was told to resume once its cause is gone."""
+    has_failed = step_history.state is StepState.FAILED and step_history.status != 0
+    return has_failed and isinstance(step.action, HostJob) and step.action.repeatable

@@ -330,6 +330,7 @@ class HostJob:
     retry_on: str = ""
     # It is safe to interrupt and repeat, so it runs as a plain command if its record finds no disk space.
     may_run_attached: bool = False
+    repeatable: bool = False  # A failure harms nothing, so a resumed run tries again instead of showing it.
 
 
 @dataclass(frozen=True, slots=True)

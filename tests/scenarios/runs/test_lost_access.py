@@ -81,6 +81,14 @@ def test_advice_is_to_bring_the_store_back_before_the_upload(simulate, is_unatte
 
 
 @CI
+def test_resumed_replacement_runs_its_failed_backup_script_again(simulate):
+    incident = Incident(simulate, "replacement")
+    assert incident.lose_host("remove").ending is Ending.FAILED  # at its question, before the backup
+    follow_advice(incident, "result")
+    assert incident.taken == [NextStepKind.MANUAL, NextStepKind.RESUME]
+
+
+@CI
 def test_command_line_cures_a_failed_upload_with_a_new_backup(simulate):
     incident = Incident(simulate, "backup")
     incident.lose_store(f"store {STORE}", is_unattended=True)
