@@ -109,7 +109,7 @@ def expect_after(dashboard, action, *texts):
 
     poll_until(
         lambda: not list_missing(),
-        lambda: (list_missing(), " ".join(dashboard.text()[start:].split())[:4000]),
+        lambda: (list_missing(), " ".join(dashboard.text()[start:].split())[-4000:]),
         timeout=PROCEDURE_TIMEOUT,
         interval=PROBE_INTERVAL,
     )
