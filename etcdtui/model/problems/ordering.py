@@ -83,8 +83,7 @@ def _fall_back_to_quorum(
     """Without quorum, a host that stays down cannot be replaced, however long one waits."""
     if problem.must_wait or problem.cause is not Cause.NODE_DOWN or problem.step.fallback is None:
         return problem
-    others = [other for other in problems if other is not problem]
-    return replace(problem, step=replace(problem.step, fallback=choose_quorum_step(view, health, others)))
+    return replace(problem, step=replace(problem.step, fallback=choose_quorum_step(view, health, problems)))
 
 
 def _resolve_fallback(

@@ -282,6 +282,7 @@ def _describe_awaited_members(view: ClusterView, member_id: int, diagnosis: Diag
             "an alarm is raised" if obstacle.code is Refusal.ALARM else obstacle.reason
             for obstacle in obstacles
             if (obstacle.member_ids and obstacle.kind is not ObstacleKind.RISK)
+            or (obstacle.is_blocking and obstacle.code is Refusal.MEMBER_UNHEALTHY)
             or obstacle.code in POSTPONEMENT_CODES
         ]
     )

@@ -58,7 +58,7 @@ class BareMetalProvider(HostProvider):
     def make_prepare_steps(self) -> Iterable[Step]:
         new, steps = self._hosts.new_host, []
         if new and new.secrets:
-            steps.append(secret_steps.make_save_step(new, {}))
+            steps.append(secret_steps.make_save_step(new, {}, {}))
         if self._provision and self._provision.new.uid and self._decision.platform.successor:
             steps.append(self._provision.make_reserve_step())
         steps += (step for retirement in self._retirements for step in retirement.make_prepare_steps())

@@ -35,14 +35,18 @@ from etcdtui.text import join_with_and
 SAVE_KEY = "save secrets"
 
 
-def make_save_step(new: NewHost, supplied: Mapping[str, SecretData]) -> Step:
+def make_save_step(
+    new: NewHost, supplied: Mapping[str, SecretData], copies: Mapping[str, SecretData]
+) -> Step:
+    """``copies`` stand in for Secrets that have been deleted since they were read."""
+
     def find_write(api: KubernetesApi) -> Write | None:
         for purpose, name in manifests.list_secret_names(new.manifest["spec"]).items():
             if fetch_object(api, HOST_SECRETS_PATH, name):
                 continue
             source = new.secrets[name]
             data = supplied.get(purpose) or dict_at(fetch_object(api, HOST_SECRETS_PATH, source), "data")
-            if data:
+            if data := data or copies.get(purpose, {}):
                 return Write("create", HOST_SECRETS_PATH, manifests.build_secret(name, data, new.manifest))
             reason = f"The secret {source} is gone." if source else "Credentials are not kept in the journal."
             raise NotAllowed(
@@ -79,7 +83,7 @@ def supply_secrets(
         purpose: dict_at(fetch_object(api, HOST_SECRETS_PATH, new.secrets.get(name, "")), "data")
         for purpose, name in manifests.list_secret_names(new.manifest["spec"]).items()
     }
-    saving = make_save_step(new, copies | list_supplied_secrets(choice))
+    saving = make_save_step(new, list_supplied_secrets(choice), copies)
     steps = (
         replace(step, action=saving.action, already_done=saving.already_done)
         if step.key == decision.format_step_key(SAVE_KEY)
