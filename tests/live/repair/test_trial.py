@@ -164,6 +164,12 @@ def replace_member(user, dashboard, stage):
     user.wait_until_settled()
     old_id = user.client.member_id(NODE)
     expect_after(dashboard, lambda: user.run_on_node(fault), diagnosis, "etcd-trial", "move it back")
+    stage.promises("refused until the etcd operator has noticed")
+    poll_until(
+        lambda: "operator-lagging" not in user.run(f"etcdtui replace {NODE} --dry-run --json", None),
+        timeout=PROCEDURE_TIMEOUT,
+        interval=PROBE_INTERVAL,
+    )
     expect_after(dashboard, *stage.keys, plan_mark, "Replace anyway", "about 20 min")
     expect_after(dashboard, ENTER, f"Type {NODE} and press Enter")
     expect_after(dashboard, f"{NODE}{ENTER}", "✓ done")
