@@ -21,7 +21,6 @@ from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_ap
 from etcdtui.model.cluster.probes.restart_loop import MAX_LOOP_RUN_SECONDS, may_be_in_restart_loop
 from etcdtui.model.cluster.probes.stray_process import may_run_outside_pod
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.sources.failures import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
@@ -126,11 +125,11 @@ def _find_suspect_members(view: ClusterView) -> set[int]:
 
     A single recent crash matters only if the advice would otherwise be a renewal, which it holds back.
     """
-    assessment = assess_cluster(view)
-    voters = [row for row in assessment.health.members if row.is_voting]
+    voters = [row for row in assess_cluster(view).health.members if row.is_voting]
     ids = {row.member.id for row in voters if may_be_in_restart_loop(view, row) or may_run_outside_pod(row)}
-    if any(problem.cause is Cause.CERTIFICATE_EXPIRING for problem in assessment.problems):
-        ids |= {row.member.id for row in voters if row.pod and _has_restarted_recently(row.pod, view.now)}
+    restarted = {row.member.id for row in voters if row.pod and _has_restarted_recently(row.pod, view.now)}
+    if restarted and _is_renewal_due(view):
+        ids |= restarted
     return ids | list_members_to_ask_about_api(view)
 
 
@@ -153,6 +152,12 @@ def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
             or (closed_ports and row.member.id in closed_ports.member_ids)
         )
     }
+
+
+def _is_renewal_due(view: ClusterView) -> bool:
+    from etcdtui.model.diagnosis.causes import Cause  # not needed for the first verdict
+
+    return any(problem.cause is Cause.CERTIFICATE_EXPIRING for problem in assess_cluster(view).problems)
 
 
 def _has_restarted_recently(pod: PodFacts, now: float) -> bool:
