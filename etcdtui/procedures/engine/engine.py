@@ -530,6 +530,6 @@ class _StepSequence:
 
 
 def _is_repeated_on_resume(step: Step, step_history: StepHistory) -> bool:
-    """The user has seen this failure, and was told to resume once its cause is gone."""
+    """The advice after this failure is to resume once its cause is gone, so the old result is outdated."""
     has_failed = step_history.state is StepState.FAILED and step_history.status != 0
     return has_failed and isinstance(step.action, HostJob) and step.action.repeatable

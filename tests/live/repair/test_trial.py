@@ -148,6 +148,22 @@ def take_backup(user, stage):
     assert f"{NODE} can go down now" in user.run(maintenance)
 
 
+def press_until_planned(dashboard, keys):
+    """Press the keys at once, and again whenever a refusal says so."""
+
+    def is_planned():
+        start = len(dashboard.text())
+        press(dashboard, keys)
+        answer = poll_until(
+            lambda: re.search("nothing has run|Try again", dashboard.text()[start:]),
+            lambda: dashboard.text()[-4000:],
+            interval=PROBE_INTERVAL,
+        )
+        return answer[0] == "nothing has run"
+
+    poll_until(is_planned, timeout=PROCEDURE_TIMEOUT, interval=PROBE_INTERVAL)
+
+
 def repair_member(user, dashboard, stage):
     (fault,) = stage.blocks
     stage.promises("its manifest is missing", "and Enter to put the manifest back", "Press Escape")
@@ -165,12 +181,11 @@ def replace_member(user, dashboard, stage):
     old_id = user.client.member_id(NODE)
     expect_after(dashboard, lambda: user.run_on_node(fault), diagnosis, "etcd-trial", "move it back")
     stage.promises("refused until the etcd operator has noticed")
-    poll_until(
-        lambda: "operator-lagging" not in user.run(f"etcdtui replace {NODE} --dry-run --json", None),
-        timeout=PROCEDURE_TIMEOUT,
-        interval=PROBE_INTERVAL,
+    expect_after(
+        dashboard,
+        lambda: press_until_planned(dashboard, *stage.keys),
+        *(plan_mark, "Replace anyway", "about 20 min"),
     )
-    expect_after(dashboard, *stage.keys, plan_mark, "Replace anyway", "about 20 min")
     expect_after(dashboard, ENTER, f"Type {NODE} and press Enter")
     expect_after(dashboard, f"{NODE}{ENTER}", "✓ done")
     assert user.client.member_id(NODE) != old_id

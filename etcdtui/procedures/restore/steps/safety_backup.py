@@ -100,6 +100,7 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
             expected_bytes=fresh.size or None,
             explain=_make_failure_explainer(node),
             retry_on=ETCDCTL_BUSY_ERROR,
+            repeatable=True,
         ),
         host=node.host,
         prechecks=(make_host_identity_check(node),),
