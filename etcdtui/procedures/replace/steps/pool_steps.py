@@ -8,6 +8,7 @@ quorum cannot afford yet. The pause then keeps its mark, by which the next repla
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotFound
@@ -124,13 +125,21 @@ def plan_write(pool: str, mark: str, *, paused: bool) -> Write:
 
 
 def _fetch_pool(cluster: ClusterAccess, name: str) -> PoolFacts | None:
-    """Its ``updating`` says only whether a node has yet to be updated, and not that one is down."""
     try:
         document = cluster.get_api_client().get(f"{POOLS_PATH}/{name}")
     except NotFound:
         return None
-    (pool,) = parse_pools([document])
-    return replace(pool, updating=pool.updated < pool.nodes or has_new_configuration(document))
+    (pool,) = parse_pool_updates([document])
+    return pool
+
+
+def parse_pool_updates(documents: Sequence[dict[str, Any]]) -> list[PoolFacts]:
+    """Their ``updating`` says only whether a node has yet to be updated, and not that one is down."""
+    return [
+        replace(pool, updating=pool.updated < pool.nodes or has_new_configuration(document))
+        for document in documents
+        for pool in parse_pools([document])
+    ]
 
 
 @deferred
@@ -216,7 +225,11 @@ def release_pools(
             continue
         if pool.paused and (pool.updating or has_taken_vote or has_learner):
             view = cluster.refresh_view(POLL_TIMEOUT)
-            if not is_settled(view) if pool.updating else _lacks_spare_vote(view, replacement):
+            if pool.updating:
+                must_stay_paused = not can_resume_updates(view, is_update_waiting=True)
+            else:
+                must_stay_paused = _lacks_spare_vote(view, replacement)
+            if must_stay_paused:
                 is_complete = False
                 continue
         write = plan_write(name, mark, paused=False)
@@ -225,9 +238,10 @@ def release_pools(
     return is_complete
 
 
-def is_settled(view: ClusterView) -> bool:
-    is_complete = not assess_cluster(view).health.expected_members
-    return is_complete and _can_node_reboot(view) and is_rollout_due(view) is False
+def can_resume_updates(view: ClusterView, *, is_update_waiting: bool) -> bool:
+    """A waiting update must not meet a rollout, which the return of a missing member starts too."""
+    is_settled = not assess_cluster(view).health.expected_members and is_rollout_due(view) is False
+    return _can_node_reboot(view) and (is_settled or not is_update_waiting)
 
 
 @deferred

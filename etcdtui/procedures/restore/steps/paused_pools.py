@@ -7,7 +7,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import describe_blocked_rollout, is_rollout_due
 from etcdtui.model.cluster.platform import PoolFacts
 from etcdtui.model.sources.unknown import Unknown
-from etcdtui.openshift.api_objects import POOLS_PATH, parse_pools
+from etcdtui.openshift.api_objects import POOLS_PATH
 from etcdtui.openshift.permissions import make_permission
 from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
@@ -37,7 +37,10 @@ def resume_pools(context: StepContext, report: Reporter, decision: RestoreTarget
     if not context.get_step_history(step_keys.FORMER_NODES).has_started:
         return
     pools = [pool for pool in _fetch_pools(context, report) if pool.pause_mark == decision.stamp]
-    if pools and pool_steps.is_settled(context.refresh_view(pool_steps.POLL_TIMEOUT)):
+    if not pools:
+        return
+    view = context.refresh_view(pool_steps.POLL_TIMEOUT)
+    if pool_steps.can_resume_updates(view, is_update_waiting=any(pool.updating for pool in pools)):
         writes = [pool_steps.plan_write(pool.name, decision.stamp, paused=False) for pool in pools]
         send_writes(context, report, lambda _: writes)
 
@@ -61,7 +64,8 @@ def list_pool_tasks(context: StepContext) -> list[RemainingTask]:
     return pool_steps.list_remaining_tasks(context.view()) if has_paused_pools(context) else []
 
 
-def _fetch_pools(context: StepContext, report: Reporter) -> tuple[PoolFacts, ...]:
-    return parse_pools(
-        retry_while_unreachable(report, lambda: list_if_supported(context.get_api_client(), POOLS_PATH))
+def _fetch_pools(context: StepContext, report: Reporter) -> list[PoolFacts]:
+    documents = retry_while_unreachable(
+        report, lambda: list_if_supported(context.get_api_client(), POOLS_PATH)
     )
+    return pool_steps.parse_pool_updates(documents)
