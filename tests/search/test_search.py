@@ -280,6 +280,12 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "lost host that boots as it is replaced": "replace-machine-set,4.22,3,api,abandon,23126303,ipv6,"
+    "failing-installer,long-names,members-return:0:294:decision:running:0,"
+    "rollout-starts:0:299:planning:running:0",
+    "restore's pause beside a missing fourth node": "replace-machine,4.19,4,ssh,resume,23127078,grown,"
+    "command-reply-lost:2:319:before:running:0,member-damaged:2:35:question:away:0,"
+    "member-removed:0:763:command:killed:0",
     "pause beside an off host that has no Node": "replace-half-none,4.14,3,ssh,resume,23122186,ipv6,"
     "failing-installer,fault-removed:1:298:before:cancelled:20,locks-taken-during-outage:0:239:before:away:0,"
     "restored-by-hand:2:218:question:killed:200",

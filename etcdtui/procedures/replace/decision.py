@@ -177,6 +177,16 @@ class ReplaceDecision:
         )
 
     @property
+    def deletes_machine_before_node(self) -> bool:
+        """Whether the old host is destroyed first, so that it cannot lift the guard by registering again.
+
+        A server is not destroyed, and its Machine goes only once its disks are wiped.
+        """
+        platform = self.platform
+        has_both = bool(platform.machine and platform.node_uid) and not platform.bare_metal
+        return has_both and platform.keeps_guard and not (self.together or self.keeps_node_for_successor)
+
+    @property
     def _overlaps_with_successor(self) -> bool:
         return self.keeps_node_for_successor or (self.is_exchange and not self.leaves_before_successor)
 

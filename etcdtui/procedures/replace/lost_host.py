@@ -1,6 +1,6 @@
 """Checks that a lost host has stayed away until its Machine is deleted.
 
-A Node that it registers would lift the quorum guard, and then go with its Machine.
+It may not need replacing after all. And if its Node is gone, a new one would lift the quorum guard.
 """
 
 from dataclasses import replace
@@ -41,9 +41,7 @@ def check_host_still_down(context: StepContext, decision: ReplaceDecision) -> Ch
         return CheckResult(True, f"Could not check whether {decision.name} is off ({answers.explanation}).")
     if answers:
         return CheckResult(
-            False,
-            f"{decision.name} answers again, and deleting its Machine now could restart the last voters. "
-            f"{advise_new_plan()}",
+            False, f"{decision.name} answers again, so its Machine is kept. {advise_new_plan()}"
         )
     return CheckResult(True, f"{decision.name} does not answer.")
 

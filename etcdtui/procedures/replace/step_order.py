@@ -156,6 +156,9 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
     for decision in decisions:
         steps = _make_removal_steps(decision, _make_guard_steps(decisions) if decision is first else ())
         yield from _label_steps_for_member(decision, steps, REMOVAL_PHASE)
+    if first.deletes_machine_before_node:
+        deletion = _add_effect(machine_steps.make_destroy_host_steps(first), Effect.RETIRES_HOST)
+        yield from _label_steps_for_member(first, deletion, "")
     # Delete all old nodes before adding any member, whose rollout would otherwise wait for the next old node.
     for decision in (decision for decision in decisions if not decision.keeps_node_for_successor):
         yield from _label_steps_for_member(
@@ -276,7 +279,8 @@ def _make_retirement_steps(decision: ReplaceDecision) -> Iterator[Step]:
         yield from _make_final_retirement_steps(decision)
         return
     yield from _make_secret_steps(decision)
-    yield from _add_effect(get_provider(decision).make_retire_steps(), Effect.RETIRES_HOST)
+    if not decision.deletes_machine_before_node:
+        yield from _add_effect(get_provider(decision).make_retire_steps(), Effect.RETIRES_HOST)
 
 
 def _make_addition_steps(decision: ReplaceDecision) -> Iterator[Step]:

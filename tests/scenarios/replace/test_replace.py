@@ -61,7 +61,7 @@ def test_member_of_a_lost_machine_is_replaced_with_a_new_machine(simulate):
     _, user, finished = etcdtui.prepared
     assert_replaced(cluster, etcdtui)
     assert [change for change in cluster.changes if change[0] != "API"] == cluster.list_changes("remove")
-    assert set(list_written(cluster, "delete")) == {NODE_3, *SECRETS, "prod-master-2"}
+    assert set(list_written(cluster, "delete")) == {*SECRETS, "prod-master-2"}
     assert list_written(cluster, "create") == ["prod-master-3"] and cluster.stays_stable()
     assert "masternode3 (a3) was replaced by masternode4 (b4)" in finished.message
     assert "checked masternode1 and masternode2" in user.messages["remove"]
@@ -300,7 +300,7 @@ def test_replacement_waits_for_the_api_before_a_write_and_during_a_wait(simulate
     def lose_api():
         set_for_a_while(cluster, cluster.api, "is_unreachable", True, 90)
 
-    user = make_user().at("old node", RUNNING, lose_api).at("host", VERIFYING, lose_api)
+    user = make_user().at("secrets", RUNNING, lose_api).at("host", VERIFYING, lose_api)
     etcdtui.run(etcdtui.prepared, user.leave_at("host", DONE))
     assert "Waiting for the API; no progress is lost." in user.output
     awaited = [
@@ -311,10 +311,10 @@ def test_replacement_waits_for_the_api_before_a_write_and_during_a_wait(simulate
 
 def test_write_to_a_full_database_fails_its_step_instead_of_waiting(simulate):
     cluster, etcdtui = simulate(planned(GONE))
-    cluster.api.errors["delete", "nodes"] = DatabaseFull("etcd is full.")
+    cluster.api.errors["delete", "secrets"] = DatabaseFull("etcd is full.")
     finished = etcdtui.run(etcdtui.prepared, make_user())
     assert finished.ending is Ending.FAILED and "etcd is full" in finished.message
-    assert etcdtui.user.questions[-1].step == "old node"
+    assert etcdtui.user.questions[-1].step == "secrets"
 
 
 def test_replacement_fails_if_the_key_hashes_differ(simulate):

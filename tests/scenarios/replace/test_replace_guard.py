@@ -288,6 +288,29 @@ def test_guard_blocks_a_known_node_even_if_it_has_just_become_ready(simulate):
     assert find_blocked_node(etcdtui.wait(1)).name == NODE_3
 
 
+def lose_member_and_node(cluster, etcdtui):
+    plan = planned(OFF, "remove")(cluster, etcdtui)
+    cluster.delete_object(NODES, NODE_3)
+    return plan
+
+
+@CI
+def test_lost_host_that_boots_while_its_machine_is_deleted_does_not_lift_the_guard(simulate):
+    cluster, etcdtui = simulate(planned(OFF), machines="set", delays=REAL_DELAYS)
+    outage = watch_quorum(cluster)
+    user = make_user().at("machine old", StepState.DONE, cluster.hosts[NODE_3].power_on)
+    etcdtui.complete(etcdtui.prepared, user)
+    assert NODE_3 not in list_written(cluster, "delete") and not outage
+
+
+def test_node_is_deleted_beside_a_machine_whose_deletion_is_stuck(simulate):
+    cluster, etcdtui = simulate(planned(OFF))
+    cluster.store.patch(NODES, NODE_2, {"spec": {"unschedulable": True}})
+    etcdtui.run(etcdtui.prepared, make_user().leave_at("machine new", StepState.DONE))
+    assert "the deletion is slow" in etcdtui.user.messages["host gone"]
+    assert_in_order(list_written(cluster, "delete"), "prod-master-2", NODE_3)
+
+
 def test_machine_of_a_lost_host_that_answers_again_is_not_deleted(simulate):
     cluster, etcdtui = simulate(planned(OFF))
 
@@ -295,7 +318,7 @@ def test_machine_of_a_lost_host_that_answers_again_is_not_deleted(simulate):
         cluster.hosts[NODE_3].power_on()
         etcdtui.runtime.sleep(5)
 
-    user = make_user().at("secrets", StepState.DONE, boot)
+    user = make_user().at("remove", StepState.DONE, boot)
     finished = etcdtui.run(etcdtui.prepared, user)
     assert "answers again" in finished.message and "prod-master-2" not in list_written(cluster, "delete")
 
@@ -418,7 +441,7 @@ def test_host_that_was_not_asked_lately_is_not_taken_to_be_down(simulate):
 @pytest.mark.parametrize("is_restarted", [False, True])
 def test_question_before_deleting_a_machine_says_if_its_host_cannot_be_asked(simulate, is_restarted):
     """A new process finds neither a member nor a Node that names the host."""
-    cluster, etcdtui = simulate(planned(OFF, "old node" if is_restarted else ""))
+    cluster, etcdtui = simulate(lose_member_and_node if is_restarted else planned(OFF))
     proceed = etcdtui.resume if is_restarted else etcdtui.run
     proceed(etcdtui.prepared, make_user().leave_at("machine old", StepState.DONE))
     question = next(question for question in etcdtui.user.questions if question.step == "machine old")
@@ -428,10 +451,10 @@ def test_question_before_deleting_a_machine_says_if_its_host_cannot_be_asked(sim
 
 @CI
 def test_host_that_cannot_be_checked_is_asked_about_only_when_its_machine_is_to_be_deleted(simulate):
-    _, etcdtui = simulate(planned(OFF, "old node"))
+    _, etcdtui = simulate(lose_member_and_node)
     etcdtui.resume(etcdtui.prepared, make_user().leave_at("machine old", StepState.WAITING))
-    states = etcdtui.user.states
-    assert_in_order(states, ("secrets", StepState.DONE), ("machine old", StepState.WAITING))
+    assert etcdtui.user.questions[-1].step == "machine old"
+    assert ("machine old", StepState.WAITING) in etcdtui.user.states
 
 
 @CI

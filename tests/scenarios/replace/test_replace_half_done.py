@@ -57,7 +57,7 @@ def turn_guard_off(cluster):
         pytest.param(
             [create_machine],
             "a new Machine",
-            ["remove", "old node", "secrets", "machine old"],
+            ["remove", "machine old", "old node", "secrets"],
             marks=CI,
         ),
         (

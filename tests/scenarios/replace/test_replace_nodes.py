@@ -115,8 +115,8 @@ def test_plan_has_no_deletion_step_for_a_node_that_is_gone_and_warns_about_anoth
     quick=[0, 3, 4],
 )
 def test_object_is_not_deleted_if_it_changed_after_its_step_started(simulate, step, change, deleted):
-    previous = {"old node": "remove", "secrets": "old node", "machine old": "secrets"}[step]
-    cluster, etcdtui = simulate(planned(OFF, previous))
+    previous = "old node" if step == "secrets" else "remove"
+    cluster, etcdtui = simulate(planned(OFF, previous), machines="none" if step == "old node" else "api")
     cluster.changes.clear()
     user = make_user().at(
         step, StepState.RUNNING, lambda: (change(cluster), etcdtui.wait(INTERVALS.max_precheck_age))

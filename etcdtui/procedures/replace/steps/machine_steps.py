@@ -2,6 +2,7 @@
 
 import shlex
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial
 
 from etcdtui.guidance.check_result import CheckResult
@@ -9,6 +10,7 @@ from etcdtui.openshift import oc_command
 from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, build_machine_path, format_yaml
 from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     ApiWrites,
@@ -32,6 +34,8 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and, sanitize
 
 MACHINE_DELETION_TIMEOUT = 1800.0  # seconds, including the drain
+USUAL_DELETION_SECONDS = 180.0
+_HOST_GONE_KEY = "host gone"
 
 
 def make_delete_machine_step(decision: ReplaceDecision) -> Step:
@@ -68,6 +72,30 @@ def make_delete_machine_step(decision: ReplaceDecision) -> Step:
         cancel_note="A deletion that has started continues.",
         changes=(StepChange(f"the machine {name} is deleted, with its host and disk", "cannot be undone"),),
     )
+
+
+def make_destroy_host_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
+    """Build the steps that delete the old Machine, and give it time to take its host and Node with it."""
+    deletion = make_delete_machine_step(decision)
+    waiting = Step(
+        key=_HOST_GONE_KEY,
+        title="Wait until the old host is gone",
+        explanation="If its Node went first, a host that is switched on would lift the quorum guard.",
+        action=LocalWork(do_nothing),
+        goal=Goal(_check_gone_or_stuck(decision), MACHINE_DELETION_TIMEOUT, needs_pod=False),
+        changes=(),
+    )
+    return tuple(replace(step, phase=deletion.title) for step in (deletion, waiting))
+
+
+@deferred
+def _check_gone_or_stuck(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """A blocked drain or a zone that is down must not hold the new member up."""
+    gone = machine_checks.check_gone(decision)(context)
+    started_at = context.get_step_history(_HOST_GONE_KEY).reached_at or context.now()
+    if gone.allowed or context.now() - started_at < USUAL_DELETION_SECONDS:
+        return gone
+    return CheckResult(True, f"Continuing, because the deletion is slow. {gone.reason}")
 
 
 def make_delete_failed_machine_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
