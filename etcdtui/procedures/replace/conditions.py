@@ -197,7 +197,9 @@ def _get_risky_effects(decision: ReplaceDecision) -> Effect:
     if decision.is_removal_only:
         return Effect.NONE
     effects = _REMOVAL | _DISRUPTION | Effect.DELETES_OTHER_NODE
-    return effects | Effect.DELETES_MACHINE | _PROVISION if decision.is_exchange else effects
+    if decision.is_exchange:
+        return effects | Effect.DELETES_MACHINE | _PROVISION
+    return effects | Effect.DELETES_MACHINE if decision.deletes_machine_before_node else effects
 
 
 def _make_removal_conditions(decision: ReplaceDecision, steps: StepSelector) -> Iterator[Condition]:
@@ -284,9 +286,9 @@ def _make_rejoin_conditions(decision: ReplaceDecision, steps: StepSelector) -> I
     # The operator adds no member while another is unhealthy, so the old one must not be removed either.
     disturbing = _DISRUPTION | Effect.DELETES_OTHER_NODE | _REMOVAL
     after_removal = _DISRUPTION | Effect.RETIRES_HOST
-    if decision.is_exchange:
+    if decision.is_exchange or decision.deletes_machine_before_node:
         disturbing |= Effect.DELETES_MACHINE
-    else:
+    if not decision.is_exchange:
         after_removal |= _HOST_SWAP
     yield require("others are healthy", check_others, disturbing, may_recover=True)
     yield require("member is removed", check_removed, after_removal)

@@ -129,6 +129,8 @@ class ReplaceDecision:
     has_parallel_successors: bool = False
     # The old Node and its Machine are deleted once the new Node is Ready, and hold a rollout back until then.
     keeps_node_for_successor: bool = False
+    # The old host is destroyed first, so that it cannot lift the quorum guard by registering again.
+    deletes_machine_before_node: bool = False
     was_host_silent: bool = False  # when the plan was made
     fault: str = field(default="", compare=False)  # its diagnosis, for the incident report
 
@@ -175,16 +177,6 @@ class ReplaceDecision:
             and not self.platform.failed_machines
             and 0 < self.platform.minimum_size <= len(self.remaining_members)
         )
-
-    @property
-    def deletes_machine_before_node(self) -> bool:
-        """Whether the old host is destroyed first, so that it cannot lift the guard by registering again.
-
-        A server is not destroyed, and its Machine goes only once its disks are wiped.
-        """
-        platform = self.platform
-        has_both = bool(platform.machine and platform.node_uid) and not platform.bare_metal
-        return has_both and platform.keeps_guard and not (self.together or self.keeps_node_for_successor)
 
     @property
     def _overlaps_with_successor(self) -> bool:

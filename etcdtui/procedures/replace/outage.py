@@ -135,6 +135,13 @@ def _is_node_leaving_unguarded(view: ClusterView, names: Sequence[str]) -> bool:
     return is_leaving and is_rollout_due(view) is not False and not is_held
 
 
+def should_delete_machine_first(decisions: Sequence[ReplaceDecision]) -> bool:
+    """A server is not destroyed with its Machine, which goes only once the disks are wiped."""
+    platform = decisions[0].platform
+    has_both = bool(platform.machine and platform.node_uid) and not platform.bare_metal
+    return has_both and platform.keeps_guard and len(decisions) == 1
+
+
 def should_keep_node(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> bool:
     """Return whether the old Node can hold a rollout back until its successor has registered.
 

@@ -55,6 +55,7 @@ from etcdtui.procedures.replace.member_decision import build_decision
 from etcdtui.procedures.replace.outage import (
     find_unread_fact,
     forecast_outage,
+    should_delete_machine_first,
     should_keep_node,
 )
 from etcdtui.procedures.replace.quorum_watch import make_quorum_watch
@@ -145,6 +146,8 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     decisions = _include_other_lost_machines(context, decisions)
     if should_keep_node(view, decisions):
         decisions = (_keep_node_for_successor(decisions[0]),)
+    elif should_delete_machine_first(decisions):
+        decisions = (replace(decisions[0], deletes_machine_before_node=True),)
     leaving_hosts = [view.resolve_host_name(host) for host in list_discarded_hosts(decisions)]
     backup_decision, backup_refusal = _plan_backup(view, cluster, procedure_id, now, leaving_hosts)
     obstacles = [] if first.is_removal_only else make_risk_intent(first).list_obstacles(view)

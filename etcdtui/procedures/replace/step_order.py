@@ -124,6 +124,8 @@ def _cover_routine_gates(decisions: Sequence[ReplaceDecision], steps: Sequence[S
     covered = [step.key for step in steps if step.key in keys and step.gate.kind is GateKind.CONFIRM]
     # Without a typed name, a single Enter must not start a rollout that can interrupt the API.
     removals = selector.select(Effect.REMOVES_MEMBER)
+    if decisions[0].deletes_machine_before_node:
+        removals |= selector.select(Effect.DELETES_MACHINE)
     if any(decision.is_exchange for decision in decisions):
         return [cover_gate(step) if step.key in covered else step for step in steps]
     if not removals:

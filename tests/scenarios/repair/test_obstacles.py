@@ -162,12 +162,12 @@ def test_replacement_ignores_the_update_of_the_failed_node(simulate):
 def test_old_node_is_deleted_during_a_new_update_only_after_one_acceptance(simulate):
     cluster, etcdtui = simulate(planned(GONE, "remove"))
     start_node_update(cluster, NODE_2)
-    etcdtui.resume(etcdtui.prepared, make_user().answers("old node", UserChoice.STOP))
-    assert NODE_3 not in list_written(cluster, "delete")
+    etcdtui.resume(etcdtui.prepared, make_user().answers("machine old", UserChoice.STOP))
+    assert not list_written(cluster, "delete")
     user = make_user()
     assert etcdtui.resume(etcdtui.prepared, user).ending is Ending.DONE
     assert [q.step for q in user.questions if q.gate and q.gate.phrase == f"{NODE_2} is stuck"] == [
-        "old node"
+        "machine old"
     ]
     assert_replaced(cluster, etcdtui)
 

@@ -55,18 +55,29 @@ def test_replacement_with_a_recent_backup_asks_only_about_losses_and_the_new_hos
 
 @pytest.mark.parametrize("is_first_step_done", [False, True])
 def test_replacement_of_a_removed_member_asks_once_before_its_first_change(simulate, is_first_step_done):
+    cluster, etcdtui = simulate(machines="none")
+    etcdtui.take_backup()
+    inject(cluster, GONE, NODE_3)
+    cluster.remove_member(NODE_3)
+    etcdtui.wait(60)
+    plan = etcdtui.plan(ReplaceRequest(node=NODE_3))
+    first, second, *_ = routine = [key for key in list_changing_keys(plan) if key != "host"]
+    if is_first_step_done:
+        cluster.delete_object(NODES, NODE_3)
+    etcdtui.run(plan, User().leave_at("secrets", StepState.DONE))
+    asked = [key for key in list_confirmations(etcdtui.user) if key in routine]
+    assert asked == [second if is_first_step_done else first]
+
+
+def test_name_of_a_removed_members_machine_covers_the_steps_that_follow(simulate):
     cluster, etcdtui = simulate()
     etcdtui.take_backup()
     inject(cluster, GONE, NODE_3)
     cluster.remove_member(NODE_3)
     etcdtui.wait(60)
     plan = etcdtui.plan(ReplaceRequest(node=NODE_3))
-    first, second, *_ = routine = [key for key in list_changing_keys(plan) if key != "machine old"]
-    if is_first_step_done:
-        cluster.delete_object(NODES, NODE_3)
     etcdtui.complete(plan, User())
-    asked = [key for key in list_confirmations(etcdtui.user) if key in routine]
-    assert asked == [second if is_first_step_done else first]
+    assert not {"old node", "secrets", "machine new"} & set(list_confirmations(etcdtui.user))
 
 
 def test_restore_question_says_if_the_loss_cannot_be_counted(simulate):
@@ -207,7 +218,7 @@ def test_early_phrase_is_asked_again_if_a_backup_would_now_be_lost(simulate):
         shutil.rmtree(etcdtui.directory / "backups")
         etcdtui.monitor.refresh_backup_listings(10)
 
-    user = User().at("secrets", StepState.DONE, lose_local_backups)
+    user = User().at("remove", StepState.DONE, lose_local_backups)
     etcdtui.run(plan, user.answers("machine old", UserChoice.PROCEED, UserChoice.STOP))
     first, second = (question.gate for question in user.questions if question.step == "machine old")
     assert (first.has_changed, second.has_changed) == (False, True) and "Backup" in dict(second.facts)

@@ -148,10 +148,10 @@ REMOVAL = {
     "remove": (*REMOVAL_BLOCKERS, break_etcdctl_host),
 }
 WITH_OPERATOR = REMOVAL | {"secrets": (fail_second_member, swap_cluster)}
+NODE_BLOCKERS = (swap_cluster, rejoin_member, update_second_node, fill_second_disk, open_rollout)
 LOST_MACHINE = WITH_OPERATOR | {
     "remove": (*REMOVAL["remove"], report_node_ready, turn_guard_off, open_rollout, render_configuration),
-    "old node": (swap_cluster, rejoin_member, update_second_node, fill_second_disk, open_rollout),
-    "machine old": (swap_cluster, reassign_machine, rejoin_member),
+    "machine old": (*NODE_BLOCKERS, reassign_machine),
     "machine new": (swap_cluster, add_failed_machine),
 }
 BLOCKED_SUCCESSOR = {
@@ -188,6 +188,7 @@ EXCHANGE = {
 WITHOUT_MEMBER = {
     "state": (fail_second_member,),
     "power off": (rejoin_member,),
+    "old node": NODE_BLOCKERS,
     "machine failed": (link_failed_machine,),
 }
 

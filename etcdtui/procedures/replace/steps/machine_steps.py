@@ -79,7 +79,7 @@ def make_destroy_host_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     deletion = make_delete_machine_step(decision)
     waiting = Step(
         key=_HOST_GONE_KEY,
-        title="Wait until the old host is gone",
+        title="Wait until the host is gone",
         explanation="If its Node went first, a host that is switched on would lift the quorum guard.",
         action=LocalWork(do_nothing),
         goal=Goal(_check_gone_or_stuck(decision), MACHINE_DELETION_TIMEOUT, needs_pod=False),

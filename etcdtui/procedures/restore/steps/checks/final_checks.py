@@ -174,7 +174,7 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
 def _check_healthy_with_hosts_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
     is_awaited = does_resumption_await_rollout(context, decision.stamp)
     if is_awaited is True:
-        return CheckResult(False, "Updates of the nodes can resume only after etcd's rollout.")
+        return CheckResult(False, "Updates of the nodes stay paused until etcd's rollout has ended.")
     result = _check_cluster_healthy(decision)(context)
     if result.allowed and isinstance(is_awaited, Unknown):
         return check_without(is_awaited, result.reason)
