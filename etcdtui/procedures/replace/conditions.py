@@ -5,8 +5,9 @@ Machine, it goes on, except on bare metal. Any other change of the member list s
 voter is asked about before the next step that depends on the other members.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
@@ -42,6 +43,7 @@ from etcdtui.procedures.replace.decision import (
 from etcdtui.procedures.replace.outage import (
     Forecast,
     forecast_deletion,
+    forecast_update,
     has_spare_vote,
     list_deleted_nodes,
 )
@@ -54,6 +56,7 @@ from etcdtui.procedures.replace.steps.operator_steps import (
     check_guard_still_off,
     check_guard_still_on,
 )
+from etcdtui.procedures.replace.steps.rejoin_steps import check_successors_vote
 from etcdtui.procedures.states import GateKind
 
 _REMOVAL = (
@@ -71,7 +74,10 @@ _IRREVERSIBLE = Effect.REMOVES_MEMBER | Effect.DELETES_MACHINE
 _NODE_DELETION = (
     Effect.DELETES_NODE | Effect.DELETES_OTHER_NODE | Effect.DELETES_MACHINE | Effect.DELETES_FAILED_MACHINE
 )
+_ADDITION = Effect.PROVIDES_HOST | Effect.ADMITS_NODE | Effect.CHANGES_NEW_SERVER | Effect.STARTS_ROLLOUT
 _OUTAGE_ACCEPTED = "outage"
+
+type _Forecaster = Callable[[StepContext], Forecast | None]
 
 
 def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Condition, ...]:
@@ -137,39 +143,50 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
     if first.keeps_node_for_successor:
         releasing = steps.select(Effect.DELETES_NODE | Effect.DELETES_MACHINE)
     if not any(risk.key == Refusal.OUTAGE for risk in replacement.accept):
-        gate, emptied = _make_outage_gate(decisions), steps.select(Effect.DELETES_EMPTY_MACHINE)
-        yield Condition("no outage", _check_no_outage(decisions), releasing, reconfirm=gate)
-        yield Condition("no outage", _check_no_outage_by_machine(decisions), emptied, reconfirm=gate)
+        for forecaster, keys in (
+            (_forecast_deletion, releasing),
+            (_forecast_machine_deletion, steps.select(Effect.DELETES_EMPTY_MACHINE)),
+            (_forecast_addition, steps.select(_ADDITION)),
+        ):
+            forecast = partial(forecaster, decisions)
+            yield Condition(
+                "no outage", _check_no_outage(forecast), keys, reconfirm=_make_outage_gate(forecast)
+            )
 
 
-def _forecast_outage(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
+def _forecast_deletion(decisions: Sequence[ReplaceDecision], context: StepContext) -> Forecast | None:
     return forecast_deletion(context.view(), decisions, is_guard_doubted=is_guard_doubted(context))
 
 
+def _forecast_machine_deletion(decisions: Sequence[ReplaceDecision], context: StepContext) -> Forecast | None:
+    """The old host can have registered again before it was switched off. Its Machine deletes that Node."""
+    platform = context.view().platform
+    if all(is_absent(platform.find_node(decision.target.name)) for decision in decisions):
+        return None
+    return _forecast_deletion(decisions, context)
+
+
+def _forecast_addition(decisions: Sequence[ReplaceDecision], context: StepContext) -> Forecast | None:
+    """An update can begin between the plan and its pause."""
+    view = context.view()
+    return None if check_successors_vote(decisions, view).allowed else forecast_update(view, decisions)
+
+
 @deferred
-def _check_no_outage(context: StepContext, decisions: Sequence[ReplaceDecision]) -> CheckResult:
+def _check_no_outage(context: StepContext, forecaster: _Forecaster) -> CheckResult:
     if context.get_accepted(_OUTAGE_ACCEPTED):
         return CheckResult(True, "The outage was accepted.")
     facts = context.view().platform
     if unknown := list_unknown(facts.etcd_operator, facts.nodes):
         return refuse_as_unknown(describe_api_wait(unknown[0]))
-    if forecast := _forecast_outage(context, decisions):
+    if forecast := forecaster(context):
         return CheckResult(False, forecast.cause, code=Refusal.OUTAGE)
     return CheckResult(True, "No rollout can reach the voters.")
 
 
 @deferred
-def _check_no_outage_by_machine(context: StepContext, decisions: Sequence[ReplaceDecision]) -> CheckResult:
-    """The old host can have registered again before it was switched off. Its Machine deletes that Node."""
-    platform = context.view().platform
-    if all(is_absent(platform.find_node(decision.target.name)) for decision in decisions):
-        return CheckResult(True, "The old node is gone.")
-    return _check_no_outage(decisions)(context)
-
-
-@deferred
-def _make_outage_gate(context: StepContext, decisions: Sequence[ReplaceDecision]) -> Gate:
-    forecast = _forecast_outage(context, decisions)
+def _make_outage_gate(context: StepContext, forecaster: _Forecaster) -> Gate:
+    forecast = forecaster(context)
     if forecast is None:
         return Gate(GateKind.CONFIRM, prompt="No outage is expected any more. Continue?")
     return Gate(

@@ -52,7 +52,7 @@ def list_deleted_nodes(decisions: Sequence[ReplaceDecision]) -> set[str]:
 
 def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
     """Return the outage that the whole plan leads to, or None if there is none."""
-    first, last, voters = decisions[0], decisions[-1], list_remaining_voters(decisions)
+    first, last = decisions[0], decisions[-1]
     if not first.platform.operator:
         return None
     if (first.needs_successor or first.is_exchange) and last.final_voter_count < USUAL_NODE_COUNT:
@@ -64,12 +64,18 @@ def forecast_outage(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> 
         return None
     if not first.keeps_node_for_successor and (forecast := forecast_deletion(view, decisions)):
         return forecast
-    if names := _name_updating_voters(view):
-        outage = _estimate_reboot(names)
-        if any(node.name not in voters for node in get_seen(view.platform.nodes, ())):
-            outage = Outage(REBOOT_OUTAGE_SECONDS, f"if {names} reboots before the rollout has ended")
-        return Forecast(outage, f"The update of {names} has begun, and a pause does not stop its reboot.")
-    return None
+    return forecast_update(view, decisions)
+
+
+def forecast_update(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> Forecast | None:
+    """Return the outage from a voter's update, whose drain goes on once the successor is there."""
+    names, voters = _name_updating_voters(view), list_remaining_voters(decisions)
+    if not names:
+        return None
+    outage = _estimate_reboot(names)
+    if any(node.name not in voters for node in get_seen(view.platform.nodes, ())):
+        outage = Outage(REBOOT_OUTAGE_SECONDS, f"if {names} reboots before the rollout has ended")
+    return Forecast(outage, f"The update of {names} has begun, and a pause does not stop its reboot.")
 
 
 def find_unread_fact(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> Unknown | None:
