@@ -199,8 +199,10 @@ def _add_restore_pod_risk(view: ClusterView, decision: RepairDecision) -> Repair
     pod = find_restore_pods(view).get(decision.name) if _restarts_etcd(decision.cause) else None
     if pod is None:
         return decision
-    risk = make_outage_risk(f"{decision.name} runs the restore pod, and {pod.restart_effect}.")
-    return replace(decision, accept=(*decision.accept, replace(risk, node=decision.name)))
+    sentences = [risk.sentence for risk in decision.accept if risk.key == Refusal.OUTAGE]
+    sentences.append(f"{decision.name} runs the restore pod, and {pod.restart_effect}.")
+    others = (risk for risk in decision.accept if risk.key != Refusal.OUTAGE)
+    return replace(decision, accept=(*others, make_outage_risk(" ".join(sentences))))
 
 
 def _choose_problem(view: ClusterView, member_id: int) -> NodeProblem | None:

@@ -1,5 +1,7 @@
 """A member that hangs for clients can still carry the quorum. No repair stops it, but the user can."""
 
+from dataclasses import replace
+
 import pytest
 
 from etcdtui.errors import NotAllowed
@@ -16,6 +18,7 @@ from etcdtui.procedures.repair.member_plan import RepairRequest
 from tests.search.by_hand import redeploy
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
+from tests.sim.files import MANIFESTS
 from tests.support.procedures.replacements import watch_quorum
 
 pytestmark = pytest.mark.tier("ci")
@@ -63,6 +66,19 @@ def test_restart_during_a_rollout_announces_an_outage_unless_a_second_vote_is_sp
     plan = etcdtui.plan(RepairRequest(0xA3))
     is_asked = any(risk.key == Refusal.OUTAGE for risk in plan.decision.accept)
     assert is_asked == isinstance(plan.outage, Outage) == (size == 3)
+
+
+def test_two_reasons_for_an_outage_need_one_phrase(simulate):
+    cluster, etcdtui = simulate()
+    host = cluster.hosts[NODE_3]
+    host.etcd.ignores_clients = True
+    etcdtui.wait(150)
+    redeploy(cluster, ETCDS)
+    pod = host.pods["etcd"]
+    pod.manifest = host.files[MANIFESTS["etcd"]] = replace(pod.manifest, restore=RestorePod.QUORUM)
+    etcdtui.wait(30)
+    (risk,) = etcdtui.plan(RepairRequest(0xA3)).decision.accept
+    assert "restore pod" in risk.sentence and "rollout" in risk.sentence
 
 
 def test_of_two_hung_members_the_leader_is_restarted_last(simulate):
