@@ -140,8 +140,7 @@ def _choose_cure(
         instruction = f"Replace {label} yourself. {MANUAL_REPLACEMENT_ADVICE}"
         replacement = make_step(NextStepKind.MANUAL, instruction)
     if diagnosis.conditional_replacement:
-        message = Advice(message, f"{diagnosis.conditional_replacement}:", lower_first(instruction))
-        return replace(manual_step, message=message, fallback=replacement)
+        return add_alternative(manual_step, diagnosis, replacement)
     if diagnosis.cause is Cause.NODE_DOWN:
         message = "Wait 5 minutes to rule out a reboot. After that, it can be replaced."
         return replace(
@@ -152,6 +151,13 @@ def _choose_cure(
     if row.is_current:
         return replace(manual_step, message=Advice(message, STOP_BEFORE_REPLACING_ADVICE))
     return replace(replacement, message=Advice(punctuate(diagnosis.step), instruction))
+
+
+def add_alternative(step: NextStep, diagnosis: DiagnosisReport, alternative: NextStep) -> NextStep:
+    """Complete a manual cure with what to do if the member has to be replaced after all."""
+    cure = attach_command(diagnosis.step, diagnosis.command, diagnosis.host)
+    message = Advice(cure, f"{diagnosis.conditional_replacement}:", lower_first(alternative.message))
+    return replace(step, message=message, fallback=alternative)
 
 
 def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:

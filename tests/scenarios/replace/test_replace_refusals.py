@@ -252,6 +252,18 @@ def test_operator_that_has_not_renewed_its_lease_since_the_failure_is_only_late(
     assert get_refusal(etcdtui).code is Refusal.OPERATOR_LAGGING
 
 
+def test_replacement_is_offered_as_an_alternative_only_once_the_operator_has_noticed(simulate):
+    cluster, etcdtui = simulate()
+    inject(cluster, "not mounted", NODE_3)
+    etcdtui.wait(30)
+    view = diagnose_members(etcdtui.monitor)
+    noticed = assess_cluster(view).next_steps[0]
+    assert noticed.fallback.kind is NextStepKind.REPLACE and noticed.fallback.message[1:] in noticed.message
+    lagging = assess_cluster(with_facts(view, member_report=ALL_AVAILABLE)).next_steps[0]
+    assert lagging.fallback.kind is NextStepKind.WAIT and noticed.fallback.message[1:] not in lagging.message
+    assert lagging.command == noticed.command and "for the operator to notice" in lagging.message
+
+
 # -- During the run
 
 
