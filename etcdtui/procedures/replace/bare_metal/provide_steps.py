@@ -265,6 +265,8 @@ class HostProvision:
                 "To start over, abandon this run, then:",
                 ShellCommand(f"oc delete bmh -n {NAMESPACE} {self.new.name}"),
             )
+        if not self.decision.is_exchange:
+            advice = Advice("A former server that is on again may hold its address: switch that off.", advice)
         timeout = BOOT_TIMEOUT if self.new.is_installed else INSTALLATION_TIMEOUT
         return replace(
             step,
