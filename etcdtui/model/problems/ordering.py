@@ -37,7 +37,7 @@ from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, QuorumOutlook, assess_quorum_outlook
 from etcdtui.model.problems.quorum_step import choose_quorum_step
 from etcdtui.model.problems.remedies import (
-    add_alternative,
+    advise_without_replacement_key,
     choose_remedy,
     make_manual_removal,
     make_manual_repair,
@@ -96,9 +96,10 @@ def _resolve_fallback(
         return problem
     remaining = [replace(other, step=fallback) if other is problem else other for other in problems]
     first = _resolve_fallback(view, health, remaining, _order_problems(view, health, remaining)[0])
-    if problem.diagnosis and first.node is problem.node and first.step.kind is NextStepKind.WAIT:
-        return replace(problem, step=add_alternative(problem.step, problem.diagnosis, first.step))
-    return replace(problem, step=replace(problem.step, fallback=first.step))
+    step = replace(problem.step, fallback=first.step)
+    if problem.diagnosis and first.node is problem.node and first.step.kind is not NextStepKind.REPLACE:
+        step = replace(step, message=advise_without_replacement_key(problem.diagnosis))
+    return replace(problem, step=step)
 
 
 def _order_problems(

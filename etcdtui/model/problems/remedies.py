@@ -140,7 +140,8 @@ def _choose_cure(
         instruction = f"Replace {label} yourself. {MANUAL_REPLACEMENT_ADVICE}"
         replacement = make_step(NextStepKind.MANUAL, instruction)
     if diagnosis.conditional_replacement:
-        return add_alternative(manual_step, diagnosis, replacement)
+        message = Advice(message, f"{diagnosis.conditional_replacement}:", lower_first(instruction))
+        return replace(manual_step, message=message, fallback=replacement)
     if diagnosis.cause is Cause.NODE_DOWN:
         message = "Wait 5 minutes to rule out a reboot. After that, it can be replaced."
         return replace(
@@ -153,11 +154,10 @@ def _choose_cure(
     return replace(replacement, message=Advice(punctuate(diagnosis.step), instruction))
 
 
-def add_alternative(step: NextStep, diagnosis: DiagnosisReport, alternative: NextStep) -> NextStep:
-    """Complete a manual cure with what to do if the member has to be replaced after all."""
+def advise_without_replacement_key(diagnosis: DiagnosisReport) -> str:
+    """Return a manual cure whose alternative, a replacement, would be refused now."""
     cure = attach_command(diagnosis.step, diagnosis.command, diagnosis.host)
-    message = Advice(cure, f"{diagnosis.conditional_replacement}:", lower_first(alternative.message))
-    return replace(step, message=message, fallback=alternative)
+    return Advice(cure, f"{diagnosis.conditional_replacement}.")
 
 
 def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:

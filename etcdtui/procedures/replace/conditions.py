@@ -146,7 +146,7 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
         for forecaster, keys in (
             (_forecast_deletion, releasing),
             (_forecast_machine_deletion, steps.select(Effect.DELETES_EMPTY_MACHINE)),
-            (_forecast_addition, steps.select(_ADDITION)),
+            (_forecast_addition, steps.select(_REMOVAL | _ADDITION)),
         ):
             forecast = partial(forecaster, decisions)
             yield Condition(

@@ -13,6 +13,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.membership.members import Member
+from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
@@ -170,6 +171,14 @@ def test_old_node_is_deleted_during_a_new_update_only_after_one_acceptance(simul
         "machine old"
     ]
     assert_replaced(cluster, etcdtui)
+
+
+def test_outage_of_an_update_that_began_after_the_plan_is_accepted_before_etcd_is_stopped(simulate):
+    cluster, etcdtui = simulate(planned("wal"))
+    start_node_update(cluster, NODE_2)
+    etcdtui.run(etcdtui.prepared, make_user().leave_at("secrets", StepState.DONE))
+    asked = [q.step for q in etcdtui.user.questions if q.gate and q.gate.phrase == OUTAGE_PHRASE]
+    assert asked == ["stop"]
 
 
 def test_removal_by_a_colleague_does_not_excuse_another_change_of_the_members(simulate):

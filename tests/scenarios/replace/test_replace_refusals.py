@@ -261,7 +261,7 @@ def test_replacement_is_offered_as_an_alternative_only_once_the_operator_has_not
     assert noticed.fallback.kind is NextStepKind.REPLACE and noticed.fallback.message[1:] in noticed.message
     lagging = assess_cluster(with_facts(view, member_report=ALL_AVAILABLE)).next_steps[0]
     assert lagging.fallback.kind is NextStepKind.WAIT and noticed.fallback.message[1:] not in lagging.message
-    assert lagging.command == noticed.command and "for the operator to notice" in lagging.message
+    assert lagging.command == noticed.command and lagging.message.endswith("if the disk is lost.")
 
 
 # -- During the run

@@ -266,7 +266,9 @@ class HostProvision:
                 ShellCommand(f"oc delete bmh -n {NAMESPACE} {self.new.name}"),
             )
         if not self.decision.is_exchange:
-            advice = Advice("A former server that is on again may hold its address: switch that off.", advice)
+            advice = Advice(
+                "If a second server runs with the old node's address, switch that one off.", advice
+            )
         timeout = BOOT_TIMEOUT if self.new.is_installed else INSTALLATION_TIMEOUT
         return replace(
             step,
