@@ -102,6 +102,17 @@ def render_other_problems(problems: Iterable[NodeProblem], diagnosis: DiagnosisR
     ]
 
 
+def _render_alternative(diagnosis: DiagnosisReport, next_step: NextStep | None, read_only: bool) -> Line:
+    """Say when to replace the member after all. The key is left out while something else must come first."""
+    condition = f"    {diagnosis.conditional_replacement}"
+    if read_only:
+        return ((f"{condition}: see ", Role.PLAIN), (f":help {WriteKey.REPLACE.page}", Role.KEY))
+    fallback = next_step.fallback if next_step and next_step.member_id == diagnosis.member_id else None
+    if fallback is not None and fallback.kind is not NextStepKind.REPLACE:
+        return ((f"{condition}.", Role.PLAIN),)
+    return ((f"{condition}: press ", Role.PLAIN), (WriteKey.REPLACE.key, Role.KEY))
+
+
 def render_conclusion(
     diagnosis: DiagnosisReport,
     next_step: NextStep | None,
@@ -135,11 +146,7 @@ def render_conclusion(
         command = sanitize(ShellCommand(diagnosis.command, diagnosis.host))
         paragraphs.append(Paragraph(((command, Role.STRONG),), 4))
     if diagnosis.conditional_replacement and shows_step:
-        verb, key = (
-            ("see", f":help {WriteKey.REPLACE.page}") if read_only else ("press", WriteKey.REPLACE.key)
-        )
-        condition = f"    {diagnosis.conditional_replacement}: {verb} "
-        paragraphs.append(Paragraph(((condition, Role.PLAIN), (key, Role.KEY)), 4))
+        paragraphs.append(Paragraph(_render_alternative(diagnosis, next_step, read_only), 4))
     confidence = _CONFIDENCE_LABELS[diagnosis.confidence] if diagnosis.is_complete else "still checking"
     further = _list_further_measurements(diagnosis)
     rows = tuple(row for row in diagnosis.evidence if row not in further)

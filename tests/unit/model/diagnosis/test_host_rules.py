@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.platform import PodFacts
+from etcdtui.model.cluster.platform import OperatorMemberReport, PodFacts
 from etcdtui.model.cluster.probes.host_evidence import (
     NOT_INSTALLED,
     DataMounts,
@@ -40,6 +40,7 @@ from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.verdict import judge_removal
 from etcdtui.ui.members.diagnosis_text import render_conclusion
 from tests.sim.still import StillCluster
+from tests.support.clusters.api_facts import with_facts
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
     NODE_NAMES,
@@ -325,10 +326,14 @@ def test_advice_to_check_first_says_when_to_replace_the_member_only_if_there_is_
         view = replace(view, probes={0xA3: probe})
         return assess_cluster(view).get_step(0xA3)
 
-    assert f". {condition}: press X on masternode3." in advise(replace(NODE3_DOWN, read_only=False)).message
-    assert advise(replace(NODE3_DOWN, read_only=True)).message.endswith(f"{condition}: see :help replace")
-    conclusion = render_conclusion(diagnose_member(NODE3_DOWN, 0xA3, probe), None, False)
-    assert f"{condition}: press " in str(conclusion)
+    report = OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy")
+    noticed = with_facts(NODE3_DOWN, member_report=report)
+    assert f". {condition}: press X on masternode3." in advise(replace(noticed, read_only=False)).message
+    assert advise(replace(noticed, read_only=True)).message.endswith(f"{condition}: see :help replace")
+    assert advise(NODE3_DOWN).message.endswith(f". {condition}.")
+    diagnosis = diagnose_member(NODE3_DOWN, 0xA3, probe)
+    assert f"{condition}: press " in str(render_conclusion(diagnosis, advise(noticed), False))
+    assert f"{condition}: press " not in str(render_conclusion(diagnosis, advise(NODE3_DOWN), False))
     lost = make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     assert condition not in advise(lost).message
 
