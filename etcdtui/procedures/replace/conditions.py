@@ -16,7 +16,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE, Action
 from etcdtui.model.planning.outage import OUTAGE_LABEL, describe_outage
-from etcdtui.model.sources.unknown import is_absent, list_unknown
+from etcdtui.model.sources.unknown import Unknown, is_absent, list_unknown
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.conditions import StepSelector, evaluate_check, refuse_as_unknown
@@ -77,7 +77,8 @@ _NODE_DELETION = (
 _ADDITION = Effect.PROVIDES_HOST | Effect.ADMITS_NODE | Effect.CHANGES_NEW_SERVER | Effect.STARTS_ROLLOUT
 _OUTAGE_ACCEPTED = "outage"
 
-type _Forecaster = Callable[[StepContext], Forecast | None]
+type _Outlook = Forecast | Unknown | None
+type _Forecaster = Callable[[StepContext], _Outlook]
 
 
 def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Condition, ...]:
@@ -110,7 +111,8 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
         conditions += _make_rejoin_conditions(decision, own_steps)
         if decision.platform.operator:
             check = _add_restart_advice(decision, check_api_read(intent))
-            conditions.append(Condition("risks are known", check, risky))
+            joining = own_steps.select(_ADDITION if decision.needs_successor else Effect.NONE)
+            conditions.append(Condition("risks are known", check, risky | joining))
         if decision.is_exchange:  # last, because a change of the members that refuses also causes a rollout
             intent = replace(intent, action=Action.COMMIT_TO_EXCHANGE)
             settled = _select_steps_without_own_rollout(decision, own_steps)
@@ -154,11 +156,14 @@ def _make_outage_conditions(replacement: Replacement, steps: StepSelector) -> It
             )
 
 
-def _forecast_deletion(decisions: Sequence[ReplaceDecision], context: StepContext) -> Forecast | None:
-    return forecast_deletion(context.view(), decisions, is_guard_doubted=is_guard_doubted(context))
+def _forecast_deletion(decisions: Sequence[ReplaceDecision], context: StepContext) -> _Outlook:
+    view = context.view()
+    if unknown := list_unknown(view.platform.etcd_operator, view.platform.nodes):
+        return unknown[0]
+    return forecast_deletion(view, decisions, is_guard_doubted=is_guard_doubted(context))
 
 
-def _forecast_machine_deletion(decisions: Sequence[ReplaceDecision], context: StepContext) -> Forecast | None:
+def _forecast_machine_deletion(decisions: Sequence[ReplaceDecision], context: StepContext) -> _Outlook:
     """The old host can have registered again before it was switched off. Its Machine deletes that Node."""
     platform = context.view().platform
     if all(is_absent(platform.find_node(decision.target.name)) for decision in decisions):
@@ -166,8 +171,8 @@ def _forecast_machine_deletion(decisions: Sequence[ReplaceDecision], context: St
     return _forecast_deletion(decisions, context)
 
 
-def _forecast_addition(decisions: Sequence[ReplaceDecision], context: StepContext) -> Forecast | None:
-    """An update can begin between the plan and its pause."""
+def _forecast_addition(decisions: Sequence[ReplaceDecision], context: StepContext) -> _Outlook:
+    """An update can begin between the plan and its pause. "risks are known" waits for unread Nodes."""
     view = context.view()
     return None if check_successors_vote(decisions, view).allowed else forecast_update(view, decisions)
 
@@ -176,10 +181,10 @@ def _forecast_addition(decisions: Sequence[ReplaceDecision], context: StepContex
 def _check_no_outage(context: StepContext, forecaster: _Forecaster) -> CheckResult:
     if context.get_accepted(_OUTAGE_ACCEPTED):
         return CheckResult(True, "The outage was accepted.")
-    facts = context.view().platform
-    if unknown := list_unknown(facts.etcd_operator, facts.nodes):
-        return refuse_as_unknown(describe_api_wait(unknown[0]))
-    if forecast := forecaster(context):
+    forecast = forecaster(context)
+    if isinstance(forecast, Unknown):
+        return refuse_as_unknown(describe_api_wait(forecast))
+    if forecast:
         return CheckResult(False, forecast.cause, code=Refusal.OUTAGE)
     return CheckResult(True, "No rollout can reach the voters.")
 
@@ -187,7 +192,7 @@ def _check_no_outage(context: StepContext, forecaster: _Forecaster) -> CheckResu
 @deferred
 def _make_outage_gate(context: StepContext, forecaster: _Forecaster) -> Gate:
     forecast = forecaster(context)
-    if forecast is None:
+    if not isinstance(forecast, Forecast):
         return Gate(GateKind.CONFIRM, prompt="No outage is expected any more. Continue?")
     return Gate(
         GateKind.PHRASE,

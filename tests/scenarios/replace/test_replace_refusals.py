@@ -365,7 +365,7 @@ def test_data_is_not_moved_if_that_has_become_unsafe(simulate, step, change, tex
 def test_machine_is_not_deleted_while_the_member_list_is_unknown(simulate):
     forget_members = distortion(lambda view: replace(view, members=Reading()))
     cluster, message = run_with_change(simulate, GONE, "remove", forget_members)
-    assert "The member list cannot be confirmed now." in message
+    assert "The member list is still unknown." in message
     assert "prod-master-2" not in list_written(cluster, "delete")
 
 

@@ -78,7 +78,7 @@ def replacement_whose_locks_are_broken(simulate, has_fault):
 
     user = User(takes_backup=False)
     if has_fault:
-        user.at("secrets", StepState.DONE, lose_ssh_and_locks)
+        user.at("remove", StepState.DONE, lose_ssh_and_locks)
     etcdtui.run(replacement, user)
     writes = [change[1:] for change in cluster.list_changes("API") if change[2].startswith("prod-master")]
     assert has_fault or len(writes) == 2
