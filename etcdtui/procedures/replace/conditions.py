@@ -192,7 +192,9 @@ def _check_no_outage(context: StepContext, forecaster: _Forecaster) -> CheckResu
 @deferred
 def _make_outage_gate(context: StepContext, forecaster: _Forecaster) -> Gate:
     forecast = forecaster(context)
-    if not isinstance(forecast, Forecast):
+    if isinstance(forecast, Unknown):
+        return Gate(GateKind.CONFIRM, prompt="Could not check for an outage. Check again?")
+    if forecast is None:
         return Gate(GateKind.CONFIRM, prompt="No outage is expected any more. Continue?")
     return Gate(
         GateKind.PHRASE,

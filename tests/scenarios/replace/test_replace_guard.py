@@ -449,12 +449,22 @@ def test_question_before_deleting_a_machine_says_if_its_host_cannot_be_asked(sim
     assert "prod-master-2" in list_written(cluster, "delete")
 
 
+def remove_member_of_host_without_node(cluster, etcdtui):
+    """Without a Node, the secrets go before the Machine."""
+    inject(cluster, OFF, NODE_3)
+    cluster.delete_object(NODES, NODE_3)
+    etcdtui.wait(60)
+    plan = etcdtui.plan(REQUEST)
+    etcdtui.run(plan, make_user().leave_at("remove", StepState.DONE))
+    return plan
+
+
 @CI
 def test_host_that_cannot_be_checked_is_asked_about_only_when_its_machine_is_to_be_deleted(simulate):
-    _, etcdtui = simulate(lose_member_and_node)
+    _, etcdtui = simulate(remove_member_of_host_without_node)
     etcdtui.resume(etcdtui.prepared, make_user().leave_at("machine old", StepState.WAITING))
-    assert etcdtui.user.questions[-1].step == "machine old"
-    assert ("machine old", StepState.WAITING) in etcdtui.user.states
+    states = etcdtui.user.states
+    assert_in_order(states, ("secrets", StepState.DONE), ("machine old", StepState.WAITING))
 
 
 @CI

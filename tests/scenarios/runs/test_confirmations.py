@@ -64,7 +64,7 @@ def test_replacement_of_a_removed_member_asks_once_before_its_first_change(simul
     first, second, *_ = routine = [key for key in list_changing_keys(plan) if key != "host"]
     if is_first_step_done:
         cluster.delete_object(NODES, NODE_3)
-    etcdtui.run(plan, User().leave_at("secrets", StepState.DONE))
+    etcdtui.complete(plan, User().at("host", StepState.WAITING, lambda: cluster.build_host(3)))
     asked = [key for key in list_confirmations(etcdtui.user) if key in routine]
     assert asked == [second if is_first_step_done else first]
 
