@@ -12,7 +12,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_advice import advise_on_connection
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.sources.unknown import Unknown, describe_unknown
+from etcdtui.model.sources.unknown import Unknown, advise_on_refused_access, describe_unknown
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import StepContext
@@ -24,7 +24,8 @@ def advise_new_plan() -> str:
 
 
 def describe_api_wait(*parts: Unknown) -> str:
-    return f"Waiting for the API to show {describe_unknown(parts)}."
+    """A refused request is waited for too, because an API server that is starting refuses valid logins."""
+    return Advice(f"Waiting for the API to show {describe_unknown(parts)}.", advise_on_refused_access(parts))
 
 
 def refuse_unconfirmed_member_list(view: ClusterView) -> CheckResult:

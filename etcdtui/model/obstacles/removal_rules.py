@@ -28,8 +28,9 @@ from etcdtui.model.diagnosis.causes import STOP_BEFORE_REPLACING_ADVICE, Recomme
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind, format_as_clause
 from etcdtui.model.obstacles.situation import Situation
-from etcdtui.model.obstacles.successor_rules import PERMISSION_ADVICE, format_exchange_command
+from etcdtui.model.obstacles.successor_rules import format_exchange_command
 from etcdtui.model.sources.unknown import (
+    PERMISSION_ADVICE,
     Unknown,
     UnknownReason,
     advise_on_rejected_login,

@@ -18,13 +18,12 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation
 from etcdtui.model.sources.unknown import (
+    PERMISSION_ADVICE,
     UnknownReason,
     advise_on_rejected_login,
     describe_unknown,
     list_unknown,
 )
-
-PERMISSION_ADVICE = "Log in as a user with that permission."
 
 
 def require_etcd_operator(situation: Situation) -> Iterator[Obstacle]:

@@ -4,7 +4,7 @@ A fact that a decision rests on is seen (its value), seen to be absent (None, an
 ``Unknown``. Only the source's own answer makes something absent.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
@@ -13,6 +13,7 @@ from etcdtui.text import join_with_and, sanitize
 
 # Subjects that are one of these and a name are listed together.
 CONTAINERS_OF, ETCD_ON = "the containers of ", "etcd on "
+PERMISSION_ADVICE = "Log in as a user with that permission."
 
 
 class UnknownReason(StrEnum):
@@ -99,6 +100,12 @@ def advise_on_rejected_login(unknowns: Iterable[Unknown]) -> str:
     problems = (unknown.problem for unknown in unknowns if unknown.problem is not None)
     rejection = next((problem for problem in problems if problem.fault is Fault.LOGIN), None)
     return "" if rejection is None else rejection.hint or "Log in again."
+
+
+def advise_on_refused_access(unknowns: Sequence[Unknown]) -> str:
+    """Return the cure of a rejected login or a missing permission, or "" if waiting may be enough."""
+    is_forbidden = any(unknown.reason is UnknownReason.FORBIDDEN for unknown in unknowns)
+    return advise_on_rejected_login(unknowns) or (PERMISSION_ADVICE if is_forbidden else "")
 
 
 def describe_unknown(unknowns: Iterable[Unknown], *, brief: bool = False) -> str:

@@ -125,7 +125,8 @@ def test_successor_is_not_added_while_the_login_may_not_read_the_nodes(simulate)
         return replace(view, api=replace(view.api, value=view.api.value.without_parts(unread)))
 
     user = make_user().at("secrets", StepState.DONE, lambda: distort_views(etcdtui, hide_nodes))
-    assert etcdtui.run(etcdtui.prepared, user).ending is Ending.STOPPED
+    finished = etcdtui.run(etcdtui.prepared, user)
+    assert finished.ending is Ending.STOPPED and "Log in as a user with that permission." in finished.message
     assert NODE_3 not in cluster.voting_hosts and not list_written(cluster, "put")
 
 
