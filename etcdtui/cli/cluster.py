@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import time
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -275,7 +276,7 @@ def make_cluster(config: ClusterConfig) -> Cluster:
     """
     from etcdtui.config.user import get_state_directory
     from etcdtui.monitoring import Cluster
-    from etcdtui.procedures.replace.abandoned_run_reader import AbandonedRunReader
+    from etcdtui.procedures.replace.recent_run_reader import RecentRunReader
 
     state = get_state_directory()
 
@@ -291,8 +292,8 @@ def make_cluster(config: ClusterConfig) -> Cluster:
                 journal.claim(run)
         return leftover_locks.explain_lock(journal, lock)
 
-    abandoned_runs = AbandonedRunReader(state / "journal", config)
-    return Cluster(config, state, explain_lock=explain_lock, read_abandoned_runs=abandoned_runs.read)
+    recent_runs = RecentRunReader(state / "journal", config, time.time)
+    return Cluster(config, state, explain_lock=explain_lock, read_recent_runs=recent_runs.read)
 
 
 def print_probe_error(error: EtcdTuiError) -> None:

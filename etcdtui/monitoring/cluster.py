@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, HostKeyUnknown
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.control_plane_size import AbandonedRun
+from etcdtui.model.cluster.control_plane_size import RecentRun
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.view import ClusterView
@@ -67,7 +67,7 @@ class Cluster:
     thread-safe.
 
     ``explain_lock`` adds what is known about the run that holds a host's lock. It may block briefly, and
-    so may ``read_abandoned_runs``.
+    so may ``read_recent_runs``.
 
     Its records are stored under ``name``. The name to show, and to have typed, is that of its views.
     """
@@ -82,7 +82,7 @@ class Cluster:
         locations: BackupLocations | None = None,
         connect: RunnerFactory = create_host_runner,
         explain_lock: Callable[[Lock], Lock] = lambda lock: lock,
-        read_abandoned_runs: Callable[[], Sequence[AbandonedRun]] = tuple,
+        read_recent_runs: Callable[[], Sequence[RecentRun]] = tuple,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.config = config
@@ -97,7 +97,7 @@ class Cluster:
             config.name, config.read_only, has_login, self.backup_locations.max_age, config.host_api
         )
         self._state = ClusterState(settings, clock)
-        self._state.read_abandoned_runs = read_abandoned_runs
+        self._state.read_recent_runs = read_recent_runs
         self._backup_watchers = BackupWatchers(
             self._state, self.backup_locations, self.runner, self.get_layout, config.hosts
         )

@@ -19,7 +19,7 @@ from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.copy_readings import CopyReading
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.cluster.api_route import ApiRoute
-from etcdtui.model.cluster.control_plane_size import AbandonedRun, apply_abandoned_runs
+from etcdtui.model.cluster.control_plane_size import RecentRun, apply_recent_runs
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
@@ -111,9 +111,9 @@ class ClusterState:
     def __init__(self, settings: ClusterSettings, clock: Callable[[], float] = time.time) -> None:
         self.clock = clock
         self.list_login_statuses: Callable[[], list[LoginStatus]] = list
-        self.read_abandoned_runs: Callable[[], Sequence[AbandonedRun]] = tuple
+        self.read_recent_runs: Callable[[], Sequence[RecentRun]] = tuple
         self.looping_ids: tuple[int, ...] = ()
-        self._abandoned_runs: Sequence[AbandonedRun] = ()
+        self._recent_runs: Sequence[RecentRun] = ()
         self._settings = settings
         self._own_name = ""
         self._lock = threading.Lock()
@@ -194,7 +194,7 @@ class ClusterState:
                 prometheus=self._prometheus,
                 looping_ids=self.looping_ids,
             )
-            self._shared_view = apply_abandoned_runs(view, self._abandoned_runs)
+            self._shared_view = apply_recent_runs(view, self._recent_runs)
             return self._shared_view
 
     def _is_api_configured(self) -> bool:
@@ -404,7 +404,7 @@ class ClusterState:
 
     def set_api_facts(self, facts: PlatformFacts) -> None:
         log.info("the API is responding", extra={"about": "api"})
-        self._abandoned_runs = self.read_abandoned_runs()  # they explain the newest of these nodes
+        self._recent_runs = self.read_recent_runs()  # they explain the newest of these nodes
         with self._lock:
             last = self._api.value
             is_unchanged = facts == last and last is not None and _list_faults(facts) == _list_faults(last)

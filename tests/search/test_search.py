@@ -280,6 +280,9 @@ FOUND_WITH_USERS = {
     "pool-updates:0:71:change:paused:0,member-crashes:2:865:change:left:0",
 }
 SLOW_FOUND_BUGS = {
+    "two lost nodes of four": "replace-agent,4.22,4,ssh,resume,23142408,login=new-token,saved=none,"
+    "faults=lasting,skips,grown,open-rollout,read-errors:4:0:planning:running:0,"
+    "host-off:1:499:planning:running:0",
     "fourth node of an abandoned replacement": "replace-external,4.19,4,ssh,resume,23138154,skips,ipv6,grown,"
     "wrong-inspection,rollout-starts:0:266:before:running:0,script-hangs:0:352:wait:cancelled:0,"
     "local-backups-deleted:0:352:wait:running:0,fault-wal-missing:2:352:wait:running:0,"

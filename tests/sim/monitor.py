@@ -46,7 +46,7 @@ from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.openshift.node_lists import MIN_NODES_TO_SELECT
 from etcdtui.procedures.engine.locking.leftover_locks import explain_lock
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.replace.abandoned_run_reader import AbandonedRunReader
+from etcdtui.procedures.replace.recent_run_reader import RecentRunReader
 from etcdtui.remote.host_api_client import HostApiClient
 from tests.sim import observations
 from tests.sim.api import ApiClient, ApiReader, HostApiReader
@@ -82,9 +82,9 @@ class Monitor:
         self._state = ClusterState(settings, self.now)
         self._crashes = CrashMemory(locations.directory.parent)
         self._state.looping_ids = self._crashes.list_looping_ids(self.now())
-        abandoned_runs = AbandonedRunReader(locations.directory.parent / "journal", config)
+        recent_runs = RecentRunReader(locations.directory.parent / "journal", config, self.now)
         # The record of a running replacement is too slow to read at every poll, and would end that list.
-        self._state.read_abandoned_runs = lambda: () if self._is_replacing() else abandoned_runs.read()
+        self._state.read_recent_runs = lambda: () if self._is_replacing() else recent_runs.read()
         login = Login(self._make_login_client) if self._has_api else None
         self._identity = ClusterIdentity(
             self._state, partial(self._read_stored_identity, cluster), on_misled=self._restart_discovery

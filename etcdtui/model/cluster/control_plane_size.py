@@ -33,7 +33,7 @@ class ControlPlaneSize:
 
 
 @dataclass(frozen=True, slots=True)
-class AbandonedRun:
+class RecentRun:
     """A replacement or an exchange in this machine's journal, and the size that it aimed at."""
 
     started_at: float
@@ -41,10 +41,10 @@ class AbandonedRun:
     voters: int
 
 
-def apply_abandoned_runs(view: ClusterView, runs: Sequence[AbandonedRun]) -> ClusterView:
+def apply_recent_runs(view: ClusterView, runs: Sequence[RecentRun]) -> ClusterView:
     """Keep the node that such a run has added from counting as growth, or as another node's successor.
 
-    That node counts as new for a day after the run was abandoned, however long it was open.
+    That node counts as new for a day after the run has ended, however long it was open.
     """
     newest = max(join_nodes(view), key=lambda node: node.created_at, default=None) if runs else None
     if newest is None:

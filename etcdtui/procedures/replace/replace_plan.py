@@ -16,7 +16,7 @@ from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.control_plane_size import apply_abandoned_runs
+from etcdtui.model.cluster.control_plane_size import apply_recent_runs
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.unread_sources import select_late
@@ -39,7 +39,6 @@ from etcdtui.procedures.obstacle_checks import (
     probe_members,
 )
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.replace.abandoned_runs import list_abandoned_runs, reopen_abandoned_place
 from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.checks import make_risk_intent
@@ -65,6 +64,7 @@ from etcdtui.procedures.replace.reasons import (
     explain_joint_replacement,
     list_reasons,
 )
+from etcdtui.procedures.replace.recent_runs import list_recent_runs, reopen_abandoned_place
 from etcdtui.procedures.replace.sole_backup import list_discarded_hosts
 from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.steps import node_steps, pool_steps
@@ -119,7 +119,7 @@ class ReplaceRequest:
             if self.member_id is None and self.node:
                 reopened_view, node = reopen_abandoned_place(context.view, runs, self.node)
                 request, context = replace(self, node=node), replace(context, view=reopened_view)
-            context = replace(context, view=apply_abandoned_runs(context.view, list_abandoned_runs(runs)))
+            context = replace(context, view=apply_recent_runs(context.view, list_recent_runs(runs)))
         view = context.view
         procedure = _plan_replacement(request, context, context.make_run_id(KIND))
         return add_debug_pod_steps(procedure, view, list_reachable_hosts(view))

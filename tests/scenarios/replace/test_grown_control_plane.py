@@ -8,7 +8,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.control_plane_size import ControlPlaneSize
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from tests.sim.cluster import NODE_3
+from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.support.procedures.replacements import CRASHING, OFF, get_refusal, list_changing_keys, make_user
@@ -56,6 +56,20 @@ def test_half_done_replacement_in_a_cluster_of_five_creates_a_machine(simulate, 
     work(cluster)
     etcdtui.wait(10)
     assert "machine new" in list_changing_keys(etcdtui.plan(ReplaceRequest(node=NODE_3)))
+
+
+@ALL
+@pytest.mark.parametrize("retire", [False, True])
+def test_node_of_a_finished_replacement_takes_no_other_place_unless_that_is_retired(simulate, retire):
+    cluster, etcdtui = simulate_grown(simulate, 4)
+    inject(cluster, OFF, NODE_3)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)), make_user())
+    inject(cluster, OFF, NODE_2)
+    cluster.remove_member(NODE_2)
+    etcdtui.wait(400)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(node=NODE_2, retire=retire)), make_user())
+    assert_size(cluster, 3 if retire else 4)
+    assert assess_cluster(etcdtui.wait(60)).problems == ()
 
 
 @pytest.mark.parametrize(("member_id", "places"), [(0xA2, 3), (0xA3, 4)])

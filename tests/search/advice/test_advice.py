@@ -10,7 +10,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.planning import restore_advice
 from etcdtui.model.planning.node_maintenance import MaintenanceVerdict
 from etcdtui.model.problems import ordering
-from etcdtui.procedures.replace.abandoned_run_reader import AbandonedRunReader
+from etcdtui.procedures.replace.recent_run_reader import RecentRunReader
 from tests.search.advice import judge
 from tests.search.advice.command_line import main
 from tests.search.advice.follower import follow_advice
@@ -115,5 +115,5 @@ def test_running_host_without_ssh_is_checked_and_not_brought_back(trials):
 
 @pytest.mark.tier("all")
 def test_advice_without_the_journal_disagrees_with_the_plan_after_an_abandoned_exchange(trials, monkeypatch):
-    monkeypatch.setattr(AbandonedRunReader, "read", lambda reader: ())
+    monkeypatch.setattr(RecentRunReader, "read", lambda reader: ())
     assert follow_advice(trials, "own-exchange/4/old-member-removed").signature.startswith(Failure.OTHER_SIZE)

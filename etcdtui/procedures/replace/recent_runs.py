@@ -1,10 +1,10 @@
-"""Takes the size of the control plane from an abandoned replacement, where the cluster no longer shows it.
+"""Takes the size of the control plane from a recent replacement, where the cluster no longer shows it.
 
 ``runs`` are this machine's replacements, newest first.
 
 Nothing in the cluster records the place of a deleted node, so an open run keeps the size with its lock. Once
-it is abandoned, another machine may count the node that an exchange has added to four as a fifth. A plan
-therefore states its size, and names :retire.
+it has ended, another machine may count the node that an exchange has added to four as a fifth, or take a new
+node for the successor of the next one that fails. A plan therefore states its size, and names :retire.
 """
 
 from collections.abc import Sequence
@@ -12,21 +12,24 @@ from dataclasses import replace
 from itertools import takewhile
 
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.control_plane_size import AbandonedRun
+from etcdtui.model.cluster.control_plane_size import RecentRun
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.replace.decision import Replacement
+from etcdtui.procedures.states import Ending
 
 
-def list_abandoned_runs(runs: Sequence[RunRecord]) -> list[AbandonedRun]:
-    """List those that no other replacement has followed, unless that was abandoned too."""
-    abandoned_runs = []
-    for run in takewhile(lambda run: run.abandon_reason, runs):
+def list_recent_runs(runs: Sequence[RunRecord]) -> list[RecentRun]:
+    """List those that have ended, back to the last one that was done. That may have changed the size."""
+    recent_runs = []
+    for run in takewhile(lambda run: not run.is_unfinished, runs):
         if decision := read_decision(run, Replacement):
             size = decision.members[0].platform.lasting_size
-            abandoned_runs.append(AbandonedRun(run.started_at, run.entries[-1].at, size))
-    return abandoned_runs
+            recent_runs.append(RecentRun(run.started_at, run.entries[-1].at, size))
+        if run.ending is Ending.DONE:
+            break
+    return recent_runs
 
 
 def reopen_abandoned_place(

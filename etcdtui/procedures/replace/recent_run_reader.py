@@ -1,40 +1,41 @@
-"""Tells monitoring about abandoned replacements, so that the advice counts the nodes as a plan does.
+"""Tells monitoring about recent replacements, so that the advice counts the nodes as a plan does.
 
-For a day after such a run is abandoned, this machine's view has the size that it aimed at.
+For a day after such a run has ended, this machine's view has the size that it aimed at.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.model.cluster.control_plane_size import AbandonedRun
+from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, RecentRun
 
 if TYPE_CHECKING:
     from etcdtui.procedures.journal.reader import RunRecord
 
 
-class AbandonedRunReader:
+class RecentRunReader:
     """It is asked at each poll of the API, so it reads only the records that have changed."""
 
-    def __init__(self, journal_directory: Path, config: ClusterConfig) -> None:
+    def __init__(self, journal_directory: Path, config: ClusterConfig, clock: Callable[[], float]) -> None:
         self._directory = journal_directory
         self._config = config
+        self._clock = clock
         self._size_by_run: dict[str, int] = {}
         self._run_by_id: dict[str, RunRecord] = {}
-        self._abandoned_runs: Sequence[AbandonedRun] = ()
+        self._recent_runs: Sequence[RecentRun] = ()
 
-    def read(self) -> Sequence[AbandonedRun]:
+    def read(self) -> Sequence[RecentRun]:
         with suppress(OSError):  # a plan reports a journal that cannot be read
             size_by_run = {path.stem: path.stat().st_size for path in self._directory.glob("replace-*.jsonl")}
             if size_by_run != self._size_by_run:
-                self._abandoned_runs, self._size_by_run = self._read_records(size_by_run), size_by_run
-        return self._abandoned_runs
+                self._recent_runs, self._size_by_run = self._read_records(size_by_run), size_by_run
+        return self._recent_runs
 
-    def _read_records(self, size_by_run: Mapping[str, int]) -> Sequence[AbandonedRun]:
+    def _read_records(self, size_by_run: Mapping[str, int]) -> Sequence[RecentRun]:
         # Imported late, because most starts find no such record.
         from etcdtui.procedures.journal.ownership import ClusterJournal
         from etcdtui.procedures.journal.reader import JournalError
@@ -53,8 +54,8 @@ class AbandonedRunReader:
             if run.cluster == name or name in journal.read_assigned_clusters(run)
         ]
         runs.sort(key=lambda run: (run.started_at, run.id), reverse=True)
-        if not runs or not runs[0].abandon_reason:
+        if not runs or runs[0].is_unfinished or self._clock() - runs[0].entries[-1].at > NEW_OBJECT_SECONDS:
             return ()
-        from etcdtui.procedures.replace.abandoned_runs import list_abandoned_runs
+        from etcdtui.procedures.replace.recent_runs import list_recent_runs
 
-        return list_abandoned_runs(runs)
+        return list_recent_runs(runs)
