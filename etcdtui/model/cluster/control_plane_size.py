@@ -34,25 +34,32 @@ class ControlPlaneSize:
 
 @dataclass(frozen=True, slots=True)
 class RecentRun:
-    """A replacement or an exchange in this machine's journal, and the size that it aimed at."""
+    """A replacement or an exchange in this machine's journal."""
 
     started_at: float
     ended_at: float
-    voters: int
+    missed_size: int | None = None  # what it aimed at, if it was abandoned
+
+    def has_added(self, node: ClusterNode) -> bool:
+        return self.started_at <= node.created_at <= self.ended_at
 
 
 def apply_recent_runs(view: ClusterView, runs: Sequence[RecentRun]) -> ClusterView:
     """Keep the node that such a run has added from counting as growth, or as another node's successor.
 
-    That node counts as new for a day after the run has ended, however long it was open.
+    That node counts as new for a day after the run was abandoned, however long it was open. A run that is
+    done sets no size, because somebody may have retired a node since.
     """
-    newest = max(join_nodes(view), key=lambda node: node.created_at, default=None) if runs else None
-    if newest is None:
+    runs = [run for run in runs if view.now - run.ended_at < NEW_OBJECT_SECONDS]
+    if not runs or not (nodes := join_nodes(view)):
         return view
+    done_runs = [run for run in runs if run.missed_size is None]
+    names = frozenset(node.name for node in nodes for run in done_runs if run.has_added(node))
+    newest = max(nodes, key=lambda node: node.created_at)
+    view = replace(view, finished_successors=names)
     for run in runs:
-        is_recent = view.now - run.ended_at < NEW_OBJECT_SECONDS
-        if is_recent and run.started_at <= newest.created_at <= run.ended_at:
-            return replace(view, planned_voters=run.voters, planned_successor=newest.name)
+        if run.missed_size is not None and run.has_added(newest):
+            return replace(view, planned_voters=run.missed_size, planned_successor=newest.name)
     return view
 
 
@@ -103,7 +110,8 @@ def count_node_members(members: Iterable[Member]) -> int:
 def find_newer_voter(view: ClusterView, node: ClusterNode) -> ClusterNode | None:
     """Return a voter that has just joined, and so may be the node's successor or an addition."""
     voters = (other for other in join_nodes(view) if _has_voter(other) and _is_new(view, other))
-    newer = (other for other in voters if other.created_at > node.created_at)
+    unassigned = (other for other in voters if other.name not in view.finished_successors)
+    newer = (other for other in unassigned if other.created_at > node.created_at)
     return max(newer, key=lambda other: other.created_at, default=None)
 
 

@@ -186,8 +186,9 @@ class ClusterView:
     prometheus: PrometheusData = field(default_factory=PrometheusData, hash=False, repr=False)
     log_review: LogReview | None = None  # only where the whole logs were read
     origin: Origin | None = None  # None for a live cluster
-    planned_voters: int = 0  # the size that a recent run in this machine's journal aimed at
+    planned_voters: int = 0  # the size that an abandoned run in this machine's journal aimed at
     planned_successor: str = ""  # the node that such a run has added
+    finished_successors: frozenset[str] = frozenset()  # the nodes that its finished runs have just added
     api_route: ApiRoute = field(default_factory=ApiRoute)
     former_name: str = ""  # derived from --ssh, once the cluster has its own name
     looping_ids: tuple[int, ...] = ()  # the members that this machine has last seen in a crash loop

@@ -255,7 +255,7 @@ def _explain_planned_size(view: ClusterView) -> EvidenceRows:
     if view.required_voters <= (view.platform.seen_etcd_operator.replicas or USUAL_NODE_COUNT):
         return ()
     if view.planned_voters == view.required_voters:
-        return make_rows("Planned size", f"a recent replacement aimed at {view.planned_voters} voters")
+        return make_rows("Planned size", f"an abandoned run aimed at {view.planned_voters} voters")
     return make_rows(
         "Planned size",
         f"an unfinished replacement aims at {view.required_voters} voters, until it is abandoned",

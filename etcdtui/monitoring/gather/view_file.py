@@ -37,7 +37,7 @@ from etcdtui.text import format_size, sanitize
 VIEW_FILE = OWN_VIEW_FILE
 MAX_VIEW_BYTES = 16 * 1024 * 1024
 # These fields belong to whoever uses the view.
-READER_FIELDS = ("hints", "read_only", "origin", "planned_voters", "planned_successor")
+READER_FIELDS = ("hints", "read_only", "origin", "planned_voters", "planned_successor", "finished_successors")
 _MAX_EPOCH_SECONDS = 2**33
 _DAMAGED_HINT = "Copy the archive again, or gather a new one."
 

@@ -1,6 +1,6 @@
 """Tells monitoring about recent replacements, so that the advice counts the nodes as a plan does.
 
-For a day after such a run has ended, this machine's view has the size that it aimed at.
+For a day after such a run has ended, this machine's view says what its new node is for.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class RecentRunReader:
             if run.cluster == name or name in journal.read_assigned_clusters(run)
         ]
         runs.sort(key=lambda run: (run.started_at, run.id), reverse=True)
-        if not runs or runs[0].is_unfinished or self._clock() - runs[0].entries[-1].at > NEW_OBJECT_SECONDS:
+        if not runs or runs[0].is_unfinished or self._clock() - runs[0].updated_at > NEW_OBJECT_SECONDS:
             return ()
         from etcdtui.procedures.replace.recent_runs import list_recent_runs
 

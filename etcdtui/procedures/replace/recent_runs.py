@@ -21,14 +21,13 @@ from etcdtui.procedures.states import Ending
 
 
 def list_recent_runs(runs: Sequence[RunRecord]) -> list[RecentRun]:
-    """List those that have ended, back to the last one that was done. That may have changed the size."""
-    recent_runs = []
-    for run in takewhile(lambda run: not run.is_unfinished, runs):
+    """List those that are done, and the newest ones if they were abandoned."""
+    done_runs = (run for run in runs if run.ending is Ending.DONE)
+    recent_runs = [RecentRun(run.first_started_at, run.updated_at) for run in done_runs]
+    for run in takewhile(lambda run: run.abandon_reason, runs):
         if decision := read_decision(run, Replacement):
             size = decision.members[0].platform.lasting_size
-            recent_runs.append(RecentRun(run.started_at, run.entries[-1].at, size))
-        if run.ending is Ending.DONE:
-            break
+            recent_runs.append(RecentRun(run.first_started_at, run.updated_at, size))
     return recent_runs
 
 

@@ -8,7 +8,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.control_plane_size import ControlPlaneSize
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.support.procedures.replacements import CRASHING, OFF, get_refusal, list_changing_keys, make_user
@@ -58,18 +58,32 @@ def test_half_done_replacement_in_a_cluster_of_five_creates_a_machine(simulate, 
     assert "machine new" in list_changing_keys(etcdtui.plan(ReplaceRequest(node=NODE_3)))
 
 
-@ALL
-@pytest.mark.parametrize("retire", [False, True])
-def test_node_of_a_finished_replacement_takes_no_other_place_unless_that_is_retired(simulate, retire):
+def replace_one_of_four(simulate):
     cluster, etcdtui = simulate_grown(simulate, 4)
     inject(cluster, OFF, NODE_3)
     etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)), make_user())
+    return cluster, etcdtui
+
+
+@ALL
+def test_node_of_a_finished_replacement_is_not_the_successor_of_the_next_failed_one(simulate):
+    cluster, etcdtui = replace_one_of_four(simulate)
+    inject(cluster, CRASHING, NODE_1)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA1)), make_user())
     inject(cluster, OFF, NODE_2)
     cluster.remove_member(NODE_2)
     etcdtui.wait(400)
-    etcdtui.complete(etcdtui.plan(ReplaceRequest(node=NODE_2, retire=retire)), make_user())
-    assert_size(cluster, 3 if retire else 4)
-    assert assess_cluster(etcdtui.wait(60)).problems == ()
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(node=NODE_2)), make_user())
+    assert_size(cluster, 4)
+
+
+@ALL
+def test_node_that_is_deleted_by_hand_after_a_replacement_is_not_missed(simulate):
+    cluster, etcdtui = replace_one_of_four(simulate)
+    cluster.delete_object(MACHINES, "prod-master-1")
+    view = etcdtui.wait(1800)
+    assert_size(cluster, 3)
+    assert assess_cluster(view).problems == ()
 
 
 @pytest.mark.parametrize(("member_id", "places"), [(0xA2, 3), (0xA3, 4)])

@@ -153,7 +153,7 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
     row = rows[0]
     name = f"{row.member.label} ({row.member.hex_id})"
     if not row.member.started:
-        message = f"{name} was added but has not started. {_describe_api_progress(decision, view)}"
+        message = Advice(f"{name} was added but has not started.", _describe_api_progress(decision, view))
         return CheckResult(False, message)
     if row.member.learner and row.state in {MemberState.DOWN, MemberState.UNRESPONSIVE}:
         advice = "That is usual for up to a minute after its start."
@@ -165,14 +165,11 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
         message = Advice(f"{name} is a learner that {describe_member_state(row.state)}.", advice)
         return CheckResult(False, Advice(message, _describe_api_progress(decision, view)))
     if row.member.learner or row.state is MemberState.LEARNER:
-        return CheckResult(
-            False, f"{name} is a learner{_format_lag(row)}. {_describe_api_progress(decision, view)}".strip()
-        )
+        message = Advice(f"{name} is a learner{_format_lag(row)}.", _describe_api_progress(decision, view))
+        return CheckResult(False, message)
     if not row.is_voting:
-        return CheckResult(
-            False,
-            f"{name} {describe_member_state(row.state)}. {_describe_api_progress(decision, view)}".strip(),
-        )
+        state = describe_member_state(row.state)
+        return CheckResult(False, Advice(f"{name} {state}.", _describe_api_progress(decision, view)))
     if row.lag is None or row.lag > MAX_LAG_ENTRIES:
         return CheckResult(False, f"{name} is voting{_format_lag(row)}.")
     return CheckResult(
@@ -272,7 +269,7 @@ def _describe_unready_pods(decision: ReplaceDecision, view: ClusterView, names: 
         return ""
     facts = view.platform
     if isinstance(facts.pods, Unknown):
-        return f"The members are healthy. {describe_api_wait(facts.pods)}"
+        return Advice("The members are healthy.", describe_api_wait(facts.pods))
     pods = {name: get_seen(facts.find_pod_on_node(name), None) for name in names}
     unready = [
         f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none"
