@@ -33,7 +33,7 @@ from etcdtui.procedures.backup.rehearsal import rehearse_restore
 from tests.data.record import DATA_DIRECTORY, EtcdCluster, find_etcd_binaries, run_command
 from tests.live.versions import VERSIONS
 from tests.support.backups.snapshot_files import damage_randomly, recompute_digest
-from tests.support.waiting import WAIT_TIMEOUT
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 BINARIES = find_etcd_binaries()
@@ -110,6 +110,11 @@ class SnapshotRecorder:
             assert answer.status == 200, output
         return True
 
+    def has_cluster_version(self) -> bool:
+        """The leader sets it up to a few seconds after it serves."""
+        self._http.request("GET", "/version")
+        return json.load(self._http.getresponse())["etcdcluster"].startswith(self.recorded.version[:3])
+
     def take_snapshot(self, case: str) -> None:
         path = self._directory / f"{case}.db"
         self.run_etcdctl("snapshot", "save", str(path))
@@ -131,7 +136,7 @@ class SnapshotRecorder:
         self.cluster.start(extra=extra)
         try:
             self.cluster.wait_ready()
-            time.sleep(0.5)  # the cluster version is being agreed on
+            poll_until(self.has_cluster_version)
             self.take_snapshot("empty")
             self.write_small_dataset()
             self.take_snapshot("few")
