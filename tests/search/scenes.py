@@ -99,7 +99,9 @@ _REPLACEMENT = (
     _scene("member is surplus", "replace-surplus", _at("remove", "api-refused")),
     _scene("no extra machine", "replace-machine", _at("machine-new", "failed-machine-created")),
     _scene("no unplanned erasure", "exchange-metal-new", _at("machine-old", "api-refused")),
-    _scene("node is unused", "replace-machine", _at("old-node", "member-added-again", 3, presence="running")),
+    _scene(
+        "node is unused", "replace-bare-host", _at("old-node", "member-added-again", 3, presence="running")
+    ),
     _scene("no outage", "replace-bare-host", _at("remove", "rollout-forced")),
     _scene("no update is waiting", "replace-machine", _at("remove", "pool-resumed")),
     _scene(
