@@ -210,6 +210,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 FOUND_WITH_USERS = {
+    "only backup on a host that is replaced in a rollout": "replace-external,4.19,5,api,resume,23145112,"
+    "backups=on-host,any-fault,open-rollout",
     "hung voter beside two lost members": "replace-two,4.14,5,ssh,resume,20501241,login=none,"
     "backups=in-store,faults=lasting,ipv6,static-addresses,member-hangs-but-votes:3:296:planning:running:0",
     "hung voter that is one of two": "replace-half-set,4.22,3,ssh,abandon,23000378,login=none,"

@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.replace.steps.backup_steps import make_optional_backup_steps
@@ -20,8 +19,6 @@ def make_pre_repair_backup_steps(
     if not decision:
         return ()
     prompt = "Take a backup first? The repair rewrites every member's database."
-    if decision.forced:
-        prompt += f" {FORCED_BACKUP_NOTE}"
     steps = make_optional_backup_steps(procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup)
     return tuple(
         replace(step, needs_screen=False, phase=PHASE, is_promised_backup=step.key in _ESSENTIAL_STEP_KEYS)

@@ -302,7 +302,6 @@ class Replacement:
     backup: BackupDecision | None = None
     accept: tuple[AcceptableRisk, ...] = ()
     no_backup_reason: str = ""  # if set, it asks to go on without one, instead of waiting for one
-    needs_forced_backup: bool = False  # a rollout rules out any other
     outage: Outage | None = None
     paused_pools: tuple[str, ...] = ()  # the machine config pools to pause meanwhile
     pause_mark: str = ""  # left on them, so that a later run can resume them

@@ -81,14 +81,15 @@ def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:
     if replacement.no_backup_reason:
         return "not possible now; take one when a second member has joined"
     new_backup = "taken first" if replacement.backup else "not possible from here (press d on step 2)"
-    if replacement.needs_forced_backup:
-        new_backup = "you force one first, because a rollout is open"
     risks = [
         r for r in list_backup_risks(view, *list_discarded_hosts(replacement.members)) if r.requires_backup
     ]
     if replacement.backup and risks:
         new_backup = f"required, because {risks[0].clause}"
-    return describe_reused_backup(view) or new_backup
+    is_forced = replacement.backup is not None and replacement.backup.forced
+    if is_forced:
+        new_backup += "; forced, because a clean one must wait for a rollout"
+    return describe_reused_backup(view, allow_forced=is_forced) or new_backup
 
 
 def describe_possible_successor(view: ClusterView, node: ClusterNode, decision: ReplaceDecision) -> str:

@@ -30,7 +30,6 @@ from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, list_reachable_hosts
 from etcdtui.procedures.engine.procedure import (
-    ClusterAccess,
     Procedure,
 )
 from etcdtui.procedures.obstacle_checks import (
@@ -148,7 +147,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     elif should_delete_machine_first(decisions):
         decisions = (replace(decisions[0], deletes_machine_before_node=True),)
     leaving_hosts = [view.resolve_host_name(host) for host in list_discarded_hosts(decisions)]
-    backup_decision, backup_refusal = _plan_backup(view, cluster, procedure_id, now, leaving_hosts)
+    backup_decision, backup_refusal = _plan_backup(context, procedure_id, leaving_hosts)
     obstacles = [] if first.is_removal_only else make_risk_intent(first).list_obstacles(view)
     risks = list_risks(obstacles)
     reasons = (
@@ -169,7 +168,6 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         backup_decision,
         (*risks, make_outage_risk(forecast.cause)) if forecast else risks,
         no_backup_reason,
-        backup_refusal is not None and backup_refusal.code is Refusal.ROLLOUT_RUNNING,
         forecast.outage if forecast else None,
         pool_steps.list_pools_to_pause(view, decisions),
         pause_mark=first.stamp,
@@ -447,35 +445,40 @@ def _build_further_decision(
 
 
 def _plan_backup(
-    view: ClusterView, cluster: ClusterAccess, procedure_id: str, now: float, leaving_hosts: Collection[str]
+    context: PlanContext, procedure_id: str, leaving_hosts: Collection[str], *, force: bool = False
 ) -> tuple[BackupDecision | None, NotAllowed | None]:
-    """Return the decision for a backup within this procedure, or None and the reason why none is possible."""
+    """Return the decision for a backup within this procedure, or None and the reason why none is possible.
+
+    During a rollout it is forced, because that may not end while a node has failed.
+    """
+    view, cluster = context.view, context.cluster
     try:
-        procedure = backup_plan.plan_backup(
+        decision = backup_plan.plan_backup(
             view,
             cluster.get_layout,
             cluster.backup_locations,
             procedure_id=procedure_id,
-            now=now,
+            now=context.now,
+            force=force,
             leaving_hosts=leaving_hosts,
-        )
+        ).get_decision(BackupDecision)
+        if not force:
+            _require_no_restore_pod(view, decision.host)
     except NotAllowed as exc:
-        return None, exc
-    name = next(
-        (
-            host.node or host.name
-            for host in view.hosts
-            if host.name == procedure.get_decision(BackupDecision).host
-        ),
-        "",
-    )
+        if force or exc.code is not Refusal.ROLLOUT_RUNNING or may_continue_without_backup(view, exc):
+            return None, exc
+        return _plan_backup(context, procedure_id, leaving_hosts, force=True)
+    return decision, None
+
+
+def _require_no_restore_pod(view: ClusterView, host_name: str) -> None:
+    name = next((host.node or host.name for host in view.hosts if host.name == host_name), "")
     if name in find_restore_pods(view):  # which may stay until this replacement has added a member
-        return None, NotAllowed(
+        raise NotAllowed(
             f"The backup script fails while {name} runs the restore pod.",
             "Take a backup when its usual pod runs again.",
             code=Refusal.ROLLOUT_RUNNING,
         )
-    return procedure.get_decision(BackupDecision), None
 
 
 def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:

@@ -39,7 +39,9 @@ def list_backup_risks(view: ClusterView, *hosts: str) -> list[BackupRisk]:
         newest = needed[0]
         labels = (entry.copy.location.label for entry in needed if entry.backup is newest.backup)
         names = join_with_and(list(dict.fromkeys(labels)))
-        is_newest = newest.backup is next(iter(list_own_backups(view)), None)
+        # The run's own forced backup must not change these words, or the user would be asked again.
+        rivals = (backup for backup in list_own_backups(view) if backup is newest.backup or not backup.dirty)
+        is_newest = newest.backup is next(rivals, None)
         subject = f"{'the newest' if is_newest else 'a needed one'}, {newest.backup.stamp},"
         if not newest.unread_locations:
             return [BackupRisk(f"{subject} is only on {names}")]

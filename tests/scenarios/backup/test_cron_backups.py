@@ -41,6 +41,7 @@ from tests.sim.files import LAYOUT
 from tests.sim.user import User
 from tests.support.backups.listed_copies import list_removable_backups
 from tests.support.procedures import bare_metal
+from tests.support.procedures.replacements import lose_host_in_rollout
 from tests.support.restore.simulated import expect_restore, leave_after, list_host_changes
 
 CI = pytest.mark.tier("ci")
@@ -431,6 +432,17 @@ def test_replacement_names_the_newest_backup_if_only_the_replaced_host_has_it(si
     assert (f"the newest, {stamp}, is only on {NODE_3}" in questions) is is_named
     offer = user.questions[0]
     assert (UserChoice.NO not in offer.choices) is is_named
+
+
+@CI
+def test_forced_backup_of_a_replacement_does_not_make_it_ask_again_about_the_only_clean_one(simulate):
+    cluster, etcdtui = simulate()
+    stamp, user = take_cron_backup(cluster, NODE_3), User()
+    etcdtui.monitor.refresh_backup_listings()
+    etcdtui.complete(lose_host_in_rollout(cluster, etcdtui), user)
+    assert ("prove", StepState.DONE) in user.states
+    warned = [question.step for question in user.questions if stamp in format_gate(question.gate)]
+    assert warned == ["remove", "machine old"]
 
 
 @CI

@@ -20,6 +20,7 @@ from etcdtui.model.cluster.operators.quorum_guard import (
     find_blocked_node,
 )
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.model.planning.outage import estimate_rollout_outage
 from etcdtui.model.sources.readings import Reading
@@ -27,6 +28,7 @@ from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.operators import build_redeployment_patch
 from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.engine.events import Notice
 from etcdtui.procedures.repair.member_plan import RepairRequest
@@ -324,12 +326,28 @@ def test_machine_of_a_lost_host_that_answers_again_is_not_deleted(simulate):
 
 
 @CI
-def test_stuck_rollout_asks_for_a_forced_backup_which_then_counts_in_later_questions(simulate):
+def test_replacement_in_a_stuck_rollout_forces_its_backup_before_the_removal(simulate):
     _, etcdtui = simulate(lose_host_in_rollout)
-    (command,) = etcdtui.prepared.get_step("backup").manual_commands
-    assert command.command.endswith("backup --force") and list_backup_risks(etcdtui.wait(1), NODE_3)
+    assert list_backup_risks(etcdtui.wait(1), NODE_3)
+    user = make_user().kill_at("remove", StepState.DONE)
+    etcdtui.run(etcdtui.prepared, user)
+    first = user.questions[0]
+    assert first.gate.phrase == NODE_3 and ("Warning", FORCED_BACKUP_NOTE) in first.gate.facts
+    assert all(question.gate for question in user.questions)  # no work by hand
+    view = etcdtui.monitor.refresh_backup_listings(10)
+    assert find_latest_verified_backup(view, off_cluster=True, allow_forced=True).dirty
+    assert not list_backup_risks(view, NODE_3)
+
+
+@CI
+def test_replacement_in_a_stuck_rollout_reuses_a_recent_forced_backup(simulate):
+    _, etcdtui = simulate(lose_host_in_rollout)
     etcdtui.complete(etcdtui.plan(BackupRequest(force=True)), make_user())
-    assert not list_backup_risks(etcdtui.monitor.refresh_backup_listings(10), NODE_3)
+    user = make_user().kill_at("remove", StepState.DONE)
+    plan = etcdtui.plan(REQUEST)
+    assert dict(plan.summary)["Backup"].startswith("using the one from")
+    etcdtui.run(plan, user)
+    assert ("remove", StepState.DONE) in user.states and ("take", StepState.RUNNING) not in user.states
 
 
 @CI

@@ -147,9 +147,11 @@ def find_latest_verified_backup(
     return next((backup for backup in reliable_backups if backup.is_off_cluster or not off_cluster), None)
 
 
-def find_latest_current_backup(view: ClusterView, *, off_cluster: bool = False) -> Backup | None:
+def find_latest_current_backup(
+    view: ClusterView, *, off_cluster: bool = False, allow_forced: bool = False
+) -> Backup | None:
     """Like ``find_latest_verified_backup``, but never an outdated one. Only this can be fresh."""
-    backup = find_latest_verified_backup(view, off_cluster=off_cluster)
+    backup = find_latest_verified_backup(view, off_cluster=off_cluster, allow_forced=allow_forced)
     return None if backup is None or describe_outdating_event(view, backup) else backup
 
 

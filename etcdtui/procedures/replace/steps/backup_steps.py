@@ -16,7 +16,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.backup.forced_backup import format_force_command
+from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE
 from etcdtui.procedures.backup.recent_backup import MAX_BACKUP_AGE_SECONDS, check_fresh_backup
 from etcdtui.procedures.engine.conditions import evaluate_check
 from etcdtui.procedures.engine.deferred import deferred
@@ -43,13 +43,12 @@ BACKUP_PHASE = "Take a backup"
 REMINDER_INTERVAL = 300.0  # seconds between reminders of a step that waits for the user
 _BACKUP_STEP_KEYS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
 _REQUIRED_PROMPT = "Take a backup now? It is required, because the newest may be lost with the host."
-_FORCE_ADVICE = "During this rollout, only a forced one can be taken. If that fails too, skip this step."
 _SKIP_ADVICE = "None could be taken when this was planned. If that is still so, skip this step."
 
 
-def describe_reused_backup(view: ClusterView) -> str:
+def describe_reused_backup(view: ClusterView, *, allow_forced: bool = False) -> str:
     """Describe the recent backup that makes a new one unnecessary. Return "" if there is none."""
-    newest = find_latest_current_backup(view, off_cluster=True)
+    newest = find_latest_current_backup(view, off_cluster=True, allow_forced=allow_forced)
     if newest is None or newest.taken_at is None or view.now - newest.taken_at > MAX_BACKUP_AGE_SECONDS:
         return ""
     clock_time = time.strftime("%H:%M", time.localtime(newest.taken_at))
@@ -91,12 +90,10 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
     host_stays = decision is not None and decision.host not in hosts
     if decision:
         # A member that is already removed gets no later question that would warn of its host's backups.
+        has_backup = _check_any_fresh_backup if decision.forced else check_fresh_backup
         optional_steps = make_optional_backup_steps(
-            procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup, replaced_hosts=hosts
+            procedure_id, cluster, decision, prompt, has_backup=has_backup, replaced_hosts=hosts
         )
-    last_step = _make_fresh_backup_step(
-        is_possible=decision is not None, is_forced=replacement.needs_forced_backup
-    )
     return (
         *(
             replace(
@@ -108,7 +105,7 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
             )
             for step in optional_steps
         ),
-        last_step,
+        _make_fresh_backup_step(is_possible=decision is not None),
     )
 
 
@@ -147,6 +144,8 @@ def _make_offer_step(
     while the question is open, it is asked again.
     """
     checks = (*(condition.check for condition in backup.list_conditions(step)), *step.prechecks)
+    is_forced = backup.get_decision(BackupDecision).forced
+    warnings = (("Warning", FORCED_BACKUP_NOTE),) if is_forced else ()
 
     def build_gate(context: StepContext) -> Gate:
         results = [evaluate_check(check, context) for check in checks]
@@ -160,11 +159,11 @@ def _make_offer_step(
         return Gate(
             GateKind.CONFIRM,
             prompt=f"{preamble} {offer if is_optional else _REQUIRED_PROMPT}".strip(),
-            facts=tuple(("Backup", risk.clause) for risk in risks),
+            facts=(*(("Backup", risk.clause) for risk in risks), *warnings),
             optional=is_optional,
             action="Take it",
             accepts={"is_backup_possible": not refusals},
-            as_fact="" if preamble else "a new backup is taken",
+            as_fact="" if preamble else f"a new backup is {'forced' if is_forced else 'taken'}",
         )
 
     gate = Gate(GateKind.CONFIRM, prompt=offer, optional=True, action="Take it")
@@ -189,16 +188,15 @@ def _skip_unless_backup_taken(step: Step) -> Step:
     return replace(step, skip_if=check_no_backup_taken, skippable=True)
 
 
-def _make_fresh_backup_step(*, is_possible: bool, is_forced: bool) -> Step:
+def _make_fresh_backup_step(*, is_possible: bool) -> Step:
     explanation = "The next steps cannot be undone. They require a verified backup from the last hour."
-    command = format_force_command() if is_forced else format_cli_command("backup")
-    advice = "" if is_possible else _FORCE_ADVICE if is_forced else _SKIP_ADVICE
+    advice = "" if is_possible else _SKIP_ADVICE
     return Step(
         key="backup",
         title="Take a fresh backup",
         explanation=f"{explanation} {advice}".strip(),
         phase=BACKUP_PHASE,
-        action=ManualTask((ManualCommand(command, "this machine"),)),
+        action=ManualTask((ManualCommand(format_cli_command("backup"), "this machine"),)),
         already_done=_check_any_fresh_backup,
         may_need_no_input=True,
         goal=Goal(_check_backup_taken(advice), REMINDER_INTERVAL, needs_pod=False),
