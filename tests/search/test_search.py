@@ -210,6 +210,9 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 FOUND_WITH_USERS = {
+    "stale API cache that meets a new token": "restore-quorum,4.19,3,ssh,resume,23146870,login=new-token,"
+    "backups=in-store,saved=outdated,power-cut,members-return:0:end-api-servers:before:running:0,"
+    "off-hosts-refuse-key:0:0:planning:running:0",
     "only backup on a host that is replaced in a rollout": "replace-external,4.19,5,api,resume,23145112,"
     "backups=on-host,any-fault,open-rollout",
     "hung voter beside two lost members": "replace-two,4.14,5,ssh,resume,20501241,login=none,"

@@ -186,7 +186,8 @@ class ApiServers:
         self._etcd.settle()
         quorum = self._etcd.quorum
         self._token, self._is_token_expired = f"sha256~{self._scheduler.random.randbytes(8).hex()}", False
-        tokens = {**quorum.state.objects.get(TOKENS, _NO_OBJECTS), self._token: {}}
+        token = {"metadata": {"resourceVersion": str(quorum.state.revision + 1)}}
+        tokens = {**quorum.state.objects.get(TOKENS, _NO_OBJECTS), self._token: token}
         quorum.commit(writes=1, objects={**quorum.state.objects, TOKENS: tokens})
 
     def use_certificate(self):
