@@ -37,7 +37,7 @@ CHANGE_DIGESTS = {
     "0.7.0": "60fbc2395fd9",
     "0.8.0": "7cd6668b365d",
     "0.9.0": "d90bbd900307",
-    "0.10.0": "e180c37a284c",
+    "0.10.0": "1c15962aa764",
 }
 # Once all parameters are junk, records of one kind with the same parameter names are alike.
 DISTINCT_HEADERS = list(
