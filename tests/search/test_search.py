@@ -210,6 +210,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 FOUND_WITH_USERS = {
+    "lost host beside an expired certificate among five": "replace-machine,4.19,5,api,resume,23149279,"
+    "faults=lasting,fault-expired:2:255:before:running:0",
     "stopped kubelet, expired certificate, unreadable data": "repair-certificate,4.16,3,ssh,resume,23147877,"
     "faults=lasting,fault-kubelet:3:0:planning:running:0,read-errors:3:0:planning:running:0",
     "stale API cache that meets a new token": "restore-quorum,4.19,3,ssh,resume,23146870,login=new-token,"

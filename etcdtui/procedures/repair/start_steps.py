@@ -7,7 +7,6 @@ from etcdtui.errors import CheckRefused, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.operators.open_items import format_redeployment_command
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
@@ -350,8 +349,7 @@ def _check_data_is_not_restored(context: StepContext, decision: RepairDecision) 
     """
     view = context.view()
     row = assess_cluster(view).health.find_member(decision.member)
-    # An etcd that shows a certificate is running too, and so cannot be replaced instead.
-    if row is not None and (row.is_running or row.state is MemberState.TLS_ERROR):
+    if row is not None and row.is_alive:
         return CheckResult(True, f"etcd on {decision.host} is running already.")
     revisions = _list_quorum_revisions(view)
     if not revisions:
