@@ -100,11 +100,6 @@ class MemberHealth:
         return self.is_current and self.state is not MemberState.FOREIGN
 
     @property
-    def is_alive(self) -> bool:
-        """Whether its etcd is responding, or shows a certificate that is rejected."""
-        return self.is_running or self.state is MemberState.TLS_ERROR
-
-    @property
     def has_only_nospace_alarm(self) -> bool:
         has_alarm = self.state is MemberState.ALARM
         return has_alarm and self.status is not None and self.status.alarms == ("NOSPACE",)

@@ -143,14 +143,6 @@ def require_quorum_after_removal(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle(Refusal.QUORUM_AT_RISK, reason, hint, list_ids(failed))
 
 
-def require_removable_failed_peers(situation: Situation) -> Iterator[Obstacle]:
-    """Other failed members are removed in the same run, but one that is alive cannot be."""
-    if alive := [row for row in situation.peers if is_failed_voter(row) and row.is_alive]:
-        reason = f"{describe_states(alive)}, and {JOINT_REMOVAL_REASON}"
-        hint = cite_hint(f"Repair {join_labels(alive)} first", situation.diagnosis_hint)
-        yield Obstacle(Refusal.QUORUM_AT_RISK, reason, hint, list_ids(alive))
-
-
 def require_learner_promoted_first(situation: Situation) -> Iterator[Obstacle]:
     learners = situation.other_learners
     if learners and situation.target and not situation.target.member.learner:

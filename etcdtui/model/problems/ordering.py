@@ -261,6 +261,10 @@ def _find_awaited_members(view: ClusterView, health: ClusterHealth, problem: Nod
         obstacles += list_obstacles(view, Action.LEAD, next_leader)
     lasting = (obstacle for obstacle in obstacles if obstacle.kind is not ObstacleKind.RISK)
     awaited: set[int | None] = {member_id for obstacle in lasting for member_id in obstacle.member_ids}
+    if action is Action.REPLACE:
+        # Other failed members leave in the same run, but not one that only needs a certificate.
+        peers = (row for row in health.members if row.member.id != node.member_id and is_failed_voter(row))
+        awaited |= {row.member.id for row in peers if row.state is MemberState.TLS_ERROR}
     return awaited | {None for obstacle in obstacles if obstacle.code in POSTPONEMENT_CODES}
 
 

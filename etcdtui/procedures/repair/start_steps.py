@@ -7,6 +7,7 @@ from etcdtui.errors import CheckRefused, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.operators.open_items import format_redeployment_command
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
@@ -349,13 +350,19 @@ def _check_data_is_not_restored(context: StepContext, decision: RepairDecision) 
     """
     view = context.view()
     row = assess_cluster(view).health.find_member(decision.member)
-    if row is not None and row.is_alive:
-        return CheckResult(True, f"etcd on {decision.host} is running already.")
+    already_running = CheckResult(True, f"etcd on {decision.host} is running already.")
+    if row is not None and row.is_running:
+        return already_running
     revisions = _list_quorum_revisions(view)
     if not revisions:
         return CheckResult(True, "No member was seen to have a leader, so the data was not compared.")
     database = read_database(context, decision.host, get_own_database_path(context, decision.host))
     if database.unreadable:
+        # It cannot be replaced instead. The failed handshake alone may be another process's, or our fault.
+        if row is not None and row.state is MemberState.TLS_ERROR:
+            state = member_checks.read_host_state(context, decision)
+            if state and state.container:
+                return already_running
         return CheckResult(
             False,
             f"The data on {decision.host} may be from another cluster. {database.error} If another try fails "

@@ -89,7 +89,7 @@ def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:
     is_forced = replacement.backup is not None and replacement.backup.forced
     if is_forced:
         new_backup += "; forced, because a clean one must wait for a rollout"
-    return describe_reused_backup(view, allow_forced=is_forced) or new_backup
+    return describe_reused_backup(view, allow_forced=is_forced or not replacement.backup) or new_backup
 
 
 def describe_possible_successor(view: ClusterView, node: ClusterNode, decision: ReplaceDecision) -> str:
