@@ -16,7 +16,7 @@ from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import OUTAGE_PHRASE
 from etcdtui.openshift.operators import list_node_secret_names
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
-from etcdtui.procedures.repair import start_steps
+from etcdtui.procedures.repair import member_checks, start_steps
 from etcdtui.procedures.repair.member_checks import check_can_stop_etcd
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.restore.surveying.databases import read_database
@@ -550,6 +550,23 @@ def test_data_that_cannot_be_read_is_not_started_beside_a_quorum(broken):
     cluster.hosts[NODE_3].has_read_errors = True
     assert etcdtui.run(plan, YesFlag(plan)).code is Refusal.OTHER_CLUSTER
     assert MANIFESTS["etcd"] not in cluster.hosts[NODE_3].files
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(("container", "code"), [("c1", None), ("", Refusal.OTHER_CLUSTER)])
+def test_failed_handshake_excuses_unreadable_data_only_beside_a_running_container(
+    broken, monkeypatch, container, code
+):
+    cluster, etcdtui = broken("expired")
+    inject(cluster, "kubelet", NODE_3)
+    etcdtui.wait(60)
+    plan, read_state = etcdtui.plan(REQUEST), member_checks.read_host_state
+    cluster.hosts[NODE_3].has_read_errors = True
+    monkeypatch.setattr(
+        member_checks, "read_host_state", lambda *args: replace(read_state(*args), container=container)
+    )
+    assert etcdtui.run(plan).code is code
+    assert (cluster.hosts[NODE_3].kubelet == "active") is (code is None)
 
 
 @pytest.mark.tier("ci")
