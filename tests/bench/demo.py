@@ -44,5 +44,6 @@ def _play_power_cut(directory: Path) -> dict[str, float]:
     with _start_python(directory, "-P", str(script), str(result_file)) as program:
         program.send("\nend\n")
         program.wait_for_exit(DRILL_TIMEOUT)
-        assert program.process.returncode == 0, program.text()[-3000:]
+        # The drill exits with an error, because the run is left before its goal.
+        assert result_file.exists(), program.text()[-3000:]
     return json.loads(result_file.read_text())

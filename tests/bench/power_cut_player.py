@@ -7,7 +7,6 @@ import json
 import runpy
 import sys
 import time
-from contextlib import suppress
 from itertools import pairwise, takewhile
 from pathlib import Path
 from queue import SimpleQueue
@@ -71,6 +70,5 @@ if __name__ == "__main__":
     result_file = Path(sys.argv[1])
     sys.argv[1:] = ["demo", "--drill", "power-cut"]
     result_file.unlink(missing_ok=True)
-    # The drill exits with an error, because the run is left before its goal.
-    with mock.patch.object(drill_command, "open_dashboard", play_drill), suppress(SystemExit):
+    with mock.patch.object(drill_command, "open_dashboard", play_drill):
         runpy.run_module("etcdtui", run_name="__main__")
