@@ -358,7 +358,8 @@ def _check_data_is_not_restored(context: StepContext, decision: RepairDecision) 
         return CheckResult(True, "No member was seen to have a leader, so the data was not compared.")
     database = read_database(context, decision.host, get_own_database_path(context, decision.host))
     if database.unreadable:
-        # It cannot be replaced instead. The failed handshake alone may be another process's, or our fault.
+        # A running etcd starts no second cluster, and its replacement would be refused. Its container shows
+        # that it runs: a failed handshake may come from another process, or from our own certificate.
         if row is not None and row.state is MemberState.TLS_ERROR:
             state = member_checks.read_host_state(context, decision)
             if state and state.container:
