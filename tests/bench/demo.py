@@ -5,6 +5,7 @@ import sys
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
+from etcdtui.cli.drill import EXIT_GOAL_NOT_REACHED
 from tests.bench.launch import HEALTHY_VERDICT
 from tests.bench.report import Result, median
 from tests.support.terminal import EXPECT_TIMEOUT, TerminalProgram, make_environment
@@ -44,6 +45,6 @@ def _play_power_cut(directory: Path) -> dict[str, float]:
     with _start_python(directory, "-P", str(script), str(result_file)) as program:
         program.send("\nend\n")
         program.wait_for_exit(DRILL_TIMEOUT)
-        # The drill exits with an error, because the run is left before its goal.
-        assert result_file.exists(), program.text()[-3000:]
+        # The run is left before the drill's goal.
+        assert program.process.returncode == EXIT_GOAL_NOT_REACHED, program.text()[-3000:]
     return json.loads(result_file.read_text())
