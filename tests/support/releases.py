@@ -24,6 +24,7 @@ COMMIT_BY_RELEASE = {
     "0.7.0": "e2954b40",
     "0.8.0": "b5c31098",
     "0.9.0": "3791b739",
+    "0.10.0": "8d20ac2d",
 }
 NEWEST_RELEASE = list(COMMIT_BY_RELEASE)[-1]
 
