@@ -21,6 +21,7 @@ from etcdtui.lab.sample_objects import SHOP_NAMESPACES
 PREFIX = b"/kubernetes.io/configmaps/"
 RANGE_END = PREFIX[:-1] + b"0"  # "0" follows "/"
 KIND, VERSION = "ConfigMap", "v1"
+PAGE_KEYS = 2000
 _PATH_PATTERN = re.compile(r"/api/v1(?:/namespaces/([^/]+))?/configmaps(?:/([^/]+))?")
 
 
@@ -68,10 +69,24 @@ def build_configmap(key: bytes, value: bytes, revision: int) -> Document:
     return {"metadata": identity, "data": {"sha256": hashlib.sha256(value).hexdigest()}}
 
 
-def fetch_configmaps(monitor: LabMemberMonitor, node: LabNode) -> dict[str, Any]:
-    """List the ConfigMaps from one member with a linearizable read. Raises OSError."""
-    key_range = {"key": encode_base64(PREFIX), "range_end": encode_base64(RANGE_END)}
-    return monitor.post(node.name, "/v3/kv/range", key_range)
+def fetch_configmaps(
+    monitor: LabMemberMonitor, node: LabNode, key: bytes = b""
+) -> tuple[dict[bytes, Document], int]:
+    """Return the ConfigMap at ``key``, or else all, and the revision of the linearizable read.
+
+    Like kube-apiserver, it reads in pages, all at the revision of the first. Raises OSError.
+    """
+    start, range_end = key or PREFIX, encode_base64(b"" if key else RANGE_END)
+    configmaps: dict[bytes, Document] = {}
+    revision = 0  # the current one
+    while True:
+        page = {"key": encode_base64(start), "range_end": range_end, "limit": PAGE_KEYS, "revision": revision}
+        response = monitor.post(node.name, "/v3/kv/range", page)
+        configmaps |= parse_range_response(response)
+        revision = revision or int(response["header"]["revision"])
+        if not response.get("more"):
+            return configmaps, revision
+        start = base64.b64decode(response["kvs"][-1]["key"]) + b"\0"
 
 
 def parse_range_response(response: dict[str, Any]) -> dict[bytes, Document]:

@@ -155,8 +155,7 @@ class WatchCacheUpdater:
             cache.apply_changes(response.changes)
 
     def _create_cache(self, node: LabNode) -> WatchCache:
-        response = configmaps.fetch_configmaps(self._monitor, node)
-        cache = WatchCache(configmaps.parse_range_response(response), int(response["header"]["revision"]))
+        cache = WatchCache(*configmaps.fetch_configmaps(self._monitor, node))
         with self._changed:
             self._cache = cache
             if self._stopping.is_set():

@@ -72,11 +72,11 @@ class WatchManager:
 
     def get_configmap(self, configmap_query: ConfigMapQuery) -> Document:
         """Return the current object from etcd. Raises LabApiError."""
-        items, _ = self._read_from_etcd()
-        for item in items:
-            if configmap_query.matches(item):
-                return {"kind": KIND, "apiVersion": VERSION, **item}
-        raise make_not_found_error("configmaps", configmap_query.name)
+        key = configmaps.PREFIX + f"{configmap_query.namespace}/{configmap_query.name}".encode()
+        items, _ = self._read_from_etcd(key)
+        if not items:
+            raise make_not_found_error("configmaps", configmap_query.name)
+        return {"kind": KIND, "apiVersion": VERSION, **items[0]}
 
     def list_configmaps(self, query: dict[str, str], matches: ObjectFilter) -> Document:
         """Return a list that is at least as recent as the query's ``resourceVersion``.
@@ -127,17 +127,16 @@ class WatchManager:
                 raise LabApiError(HTTPStatus.GATEWAY_TIMEOUT, "Timeout", text, details)
             time.sleep(_RETRY_INTERVAL)
 
-    def _read_from_etcd(self) -> tuple[list[Document], int]:
-        """Return all ConfigMaps and etcd's revision, from the first healthy member that responds."""
+    def _read_from_etcd(self, key: bytes = b"") -> tuple[list[Document], int]:
+        """Return the ConfigMap at ``key``, or else all, and the revision. Any healthy member may answer."""
         monitor = self._objects.monitor
         monitor.wait_for_quorum(REVISION_WAIT_TIMEOUT)
         error: OSError | str = "request timed out"
         for node in self._objects.layout.nodes:
             if monitor.is_healthy(node.name):
                 try:
-                    response = configmaps.fetch_configmaps(monitor, node)
-                    items = list(configmaps.parse_range_response(response).values())
-                    return items, int(response["header"]["revision"])
+                    items, revision = configmaps.fetch_configmaps(monitor, node, key)
+                    return list(items.values()), revision
                 except OSError as exc:
                     error = exc
         raise LabApiError(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", f"etcdserver: {error}")

@@ -6,11 +6,13 @@ import json
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from etcdtui.lab import paths
+from etcdtui.lab.api import configmaps
 from etcdtui.lab.members import MemberGateway
 from tests.live.lab_client import LabClient
 from tests.live.labs import Lab
@@ -57,6 +59,9 @@ class EtcdWriter:
 
     def compact(self, revision: int) -> None:
         self._gateway.post("/v3/kv/compaction", {"revision": str(revision)})
+
+    def post(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
+        return self._gateway.post(path, body)
 
     def _revision(self, operation: str, body: dict[str, Any]) -> int:
         return int(self._gateway.post(f"/v3/kv/{operation}", body)["header"]["revision"])
@@ -132,6 +137,21 @@ def test_writes_to_etcd_appear_as_watch_events(lab: Lab, api: ApiConnection, etc
     assert (status, config_map["kind"], config_map["data"]) == (200, "ConfigMap", {"sha256": digests[2]})
     assert api.get_json("/api/v1/namespaces/store/configmaps/one")[0] == 404
     assert LabClient(lab).request("DELETE", "/api/v1/namespaces/store/configmaps/two")[0] == 405
+
+
+def test_list_in_pages_has_every_key_at_the_first_revision(etcd: EtcdWriter, monkeypatch) -> None:
+    monkeypatch.setattr(configmaps, "PAGE_KEYS", 2)
+    keys = [f"{KEY_PREFIX}/paged/{name}" for name in ("a", "aa", "ab", "b", "c")]
+    written_at = max(map(etcd.put, keys))
+
+    def post(name, path, body):
+        response = etcd.post(path, body)
+        assert len(response["kvs"]) <= 2
+        etcd.put(f"{KEY_PREFIX}/paged/late")
+        return response
+
+    found, revision = configmaps.fetch_configmaps(SimpleNamespace(post=post), SimpleNamespace(name=NODE))
+    assert [key.decode() for key in found if b"/paged/" in key] == keys and revision == written_at
 
 
 def test_watch_delivers_matching_events_and_ends_at_its_timeout(

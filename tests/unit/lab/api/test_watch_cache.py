@@ -170,7 +170,7 @@ class FakeMemberMonitor:
 
     def fetch_configmaps(self, monitor: Any, node: Any) -> Any:
         self.list_count += 1
-        return {"header": {"revision": str(10 * self.list_count)}}
+        return {}, 10 * self.list_count
 
     def watch(self, node: Any, key: bytes, end: bytes, start: int, silence: float) -> Iterator[Any]:
         self.watch_requests.append((node.name, start))
@@ -203,6 +203,20 @@ def test_compaction_in_etcd_makes_the_cache_relist_and_expire_old_watches(monkey
     members.updater.close()
     with pytest.raises(LabApiError, match="initializing"):
         members.updater.wait_for_cache(0)
+
+
+def test_get_of_one_configmap_reads_only_its_key():
+    """A read of all of them times out with a database of 2 GB."""
+    ranges = []
+
+    def post(name, path, body):
+        ranges.append([base64.b64decode(body[field]) for field in ("key", "range_end")])
+        return {"header": {"revision": "10"}, "kvs": [{"key": body["key"], "mod_revision": "5"}]}
+
+    monitor = SimpleNamespace(post=post, is_healthy=lambda name: True, wait_for_quorum=lambda timeout: True)
+    objects: Any = SimpleNamespace(monitor=monitor, layout=SimpleNamespace(nodes=[SimpleNamespace(name="a")]))
+    found = watches.WatchManager(objects).get_configmap(ConfigMapQuery("shop", "one"))
+    assert found["metadata"]["name"] == "one" and ranges == [[FIRST_KEY, b""]]
 
 
 def collect_watch_events(watch_cache: WatchCache, **query: str) -> list[Any]:
