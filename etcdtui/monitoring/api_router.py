@@ -161,13 +161,15 @@ class ApiRouter:
     def _call[T](
         self, request: Request, send: Callable[[BaseApiClient], T], *, retry_login: bool = False
     ) -> T:
+        login_error = None
         if self._login is not None and (retry_login or not self.is_using_hosts):
             try:
                 return self._call_login(self._login, request, send)
             except EtcdTuiError as error:
                 if not self.can_stand_in(error):
                     raise
-        return self.call_hosts(send)
+                login_error = error
+        return self.call_hosts(send, login_error)
 
     # the login
 
@@ -292,10 +294,13 @@ class ApiRouter:
 
         return self.call_hosts(try_host)
 
-    def call_hosts[T](self, send: Callable[[HostApiClient], T]) -> T:
-        """Send a request through the first host whose API server takes it."""
+    def call_hosts[T](self, send: Callable[[HostApiClient], T], login_error: EtcdTuiError | None = None) -> T:
+        """Send a request through the first host whose API server takes it.
+
+        ``login_error`` is this request's own, because a poll may have replaced the login's last error since.
+        """
         errors: list[EtcdTuiError] = []
-        view, login_error = self._get_view(), self._login_error
+        view, login_error = self._get_view(), login_error or self._login_error
         if self._is_paused_without_quorum(view):
             errors.append(Unreachable("The API cannot answer while etcd has no quorum."))
         answering_host = ""

@@ -88,6 +88,22 @@ def test_host_does_not_stand_in_for_a_login_that_the_api_limits(error):
         make_router(error).get_list("/api/v1/nodes")
 
 
+@pytest.mark.parametrize("poll_error", [None, Unreachable("A read has failed.")], ids=repr)
+def test_failed_write_reports_its_own_error_although_a_poll_ends_meanwhile(monkeypatch, poll_error):
+    def fail(*_, **__):
+        raise Unreachable("The host's API is down.")
+
+    def end_poll(error):
+        router.record_login_result(poll_error)
+        return True
+
+    router = make_router(Unreachable("Nothing was written."))
+    monkeypatch.setattr(FakeHostApi, "require_ready", fail)
+    monkeypatch.setattr(router, "can_stand_in", end_poll)
+    with pytest.raises(Unreachable, match="Nothing was written"):
+        router.patch("/x", {})
+
+
 def test_host_does_not_stand_in_for_a_kubeconfig_that_began_to_impersonate_after_the_start():
     user = {}
     router = make_router(AuthFailed("401"), is_impersonating=lambda: "as" in user)
