@@ -8,7 +8,7 @@ from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
 from textual.notifications import Notification
 
-from tests.support.ui.timers import CLOCK, wait_until_idle
+from tests.support.ui.timers import CLOCK, START_SECONDS, wait_until_idle
 
 _PARSED_RULES: dict[object, list[RuleSet]] = {}
 
@@ -24,6 +24,7 @@ def _environment(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 
 @pytest.fixture(autouse=True)
 def _virtual_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    CLOCK.now = START_SECONDS  # or the rounding of times would depend on the tests that ran before
     monkeypatch.setattr("textual._time.get_time", lambda: CLOCK.now)
     monkeypatch.setattr("textual.timer.sleep", CLOCK.sleep)
     # Textual's own function waits for a period without CPU use.

@@ -15,13 +15,14 @@ from tests.support.waiting import WAIT_TIMEOUT
 UI_TEST_DIRECTORIES = (Path(__file__).parents[2] / "ui", Path(__file__).parent)
 # A timer that is due sooner than this is part of a redraw, which waits for two frames.
 REDRAW_SECONDS = 0.05
+START_SECONDS = 1024.0  # from a power of two up to the next one, whole seconds add without rounding
 
 
 class VirtualClock:
     """Stands still until ``fire_next_timer`` moves it."""
 
     def __init__(self) -> None:
-        self.now = 0.0
+        self.now = START_SECONDS
         self._sleepers: dict[asyncio.Future[None], float] = {}
 
     async def sleep(self, seconds: float) -> None:
