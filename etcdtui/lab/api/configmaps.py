@@ -40,6 +40,16 @@ class ConfigMapQuery:
         meta = item["metadata"]
         return self.namespace in ("", meta["namespace"]) and self.name in ("", meta["name"])
 
+    def to_key_range(self) -> tuple[bytes, bytes]:
+        """Return the key and the end of the range to request from etcd. A single key has no end."""
+        if not self.namespace:
+            return PREFIX, RANGE_END
+        directory = PREFIX + self.namespace.encode()
+        return directory + b"/" + self.name.encode(), b"" if self.name else directory + b"0"
+
+
+ALL_CONFIGMAPS = ConfigMapQuery("", "")
+
 
 def parse_configmap_path(path: str) -> ConfigMapQuery | None:
     """Parse an API path. Return None if it does not refer to ConfigMaps."""
@@ -70,18 +80,18 @@ def build_configmap(key: bytes, value: bytes, revision: int) -> Document:
 
 
 def fetch_configmaps(
-    monitor: LabMemberMonitor, node: LabNode, key: bytes = b""
+    monitor: LabMemberMonitor, node: LabNode, query: ConfigMapQuery
 ) -> tuple[dict[bytes, Document], int]:
-    """Return the ConfigMap at ``key``, or else all, and the revision of the linearizable read.
+    """Return the ConfigMaps that the query asks for, and the revision of the linearizable read.
 
     Like kube-apiserver, it reads in pages, all at the revision of the first. Raises OSError.
     """
-    start, range_end = key or PREFIX, encode_base64(b"" if key else RANGE_END)
+    start, end = query.to_key_range()
     configmaps: dict[bytes, Document] = {}
     revision = 0  # the current one
     while True:
-        page = {"key": encode_base64(start), "range_end": range_end, "limit": PAGE_KEYS, "revision": revision}
-        response = monitor.post(node.name, "/v3/kv/range", page)
+        keys = {"key": encode_base64(start), "range_end": encode_base64(end)}
+        response = monitor.post(node.name, "/v3/kv/range", {**keys, "limit": PAGE_KEYS, "revision": revision})
         configmaps |= parse_range_response(response)
         revision = revision or int(response["header"]["revision"])
         if not response.get("more"):

@@ -284,7 +284,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
         elif configmap_query.name:
             self._send_json(HTTPStatus.OK, watch_manager.get_configmap(configmap_query))
         else:
-            self._send_json(HTTPStatus.OK, watch_manager.list_configmaps(query, matches))
+            self._send_json(HTTPStatus.OK, watch_manager.list_configmaps(configmap_query, query, matches))
 
     def _handle_exec(self, path: str, query: dict[str, str], body: Any) -> None:
         """Run a command in a pod, and switch the connection over to its streams."""

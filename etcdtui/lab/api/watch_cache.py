@@ -155,7 +155,7 @@ class WatchCacheUpdater:
             cache.apply_changes(response.changes)
 
     def _create_cache(self, node: LabNode) -> WatchCache:
-        cache = WatchCache(*configmaps.fetch_configmaps(self._monitor, node))
+        cache = WatchCache(*configmaps.fetch_configmaps(self._monitor, node, configmaps.ALL_CONFIGMAPS))
         with self._changed:
             self._cache = cache
             if self._stopping.is_set():

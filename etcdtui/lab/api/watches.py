@@ -72,13 +72,14 @@ class WatchManager:
 
     def get_configmap(self, configmap_query: ConfigMapQuery) -> Document:
         """Return the current object from etcd. Raises LabApiError."""
-        key = configmaps.PREFIX + f"{configmap_query.namespace}/{configmap_query.name}".encode()
-        items, _ = self._read_from_etcd(key)
+        items, _ = self._read_from_etcd(configmap_query)
         if not items:
             raise make_not_found_error("configmaps", configmap_query.name)
         return {"kind": KIND, "apiVersion": VERSION, **items[0]}
 
-    def list_configmaps(self, query: dict[str, str], matches: ObjectFilter) -> Document:
+    def list_configmaps(
+        self, scope: ConfigMapQuery, query: dict[str, str], matches: ObjectFilter
+    ) -> Document:
         """Return a list that is at least as recent as the query's ``resourceVersion``.
 
         Without one, it is as recent as etcd's revision. Raises LabApiError.
@@ -89,13 +90,13 @@ class WatchManager:
             )
         min_revision = _parse_int_parameter(query, "resourceVersion")
         if min_revision is None:
-            items, revision = self._wait_for_revision(0)  # any revision will do
+            items, revision = self._wait_for_revision(scope, 0)  # any revision will do
             if "cached-lists" in self._objects.layout.release.features:
-                items, revision = self._wait_for_cache(items, revision)
+                items, revision = self._wait_for_cache(scope, items, revision)
         else:
             items, revision = self.get_cache().list_objects()
             if revision < min_revision:
-                items, revision = self._wait_for_revision(min_revision)
+                items, revision = self._wait_for_revision(scope, min_revision)
         return {
             "kind": f"{KIND}List",
             "apiVersion": VERSION,
@@ -103,21 +104,24 @@ class WatchManager:
             "items": [item for item in items if matches(item)],
         }
 
-    def _wait_for_cache(self, stored_items: list[Document], revision: int) -> tuple[list[Document], int]:
+    def _wait_for_cache(
+        self, scope: ConfigMapQuery, stored_items: list[Document], revision: int
+    ) -> tuple[list[Document], int]:
         """Return the cached objects once the cache has reached etcd's revision, even if they are stale."""
         deadline = time.monotonic() + REVISION_WAIT_TIMEOUT
         while True:
-            items, cached_revision = self.get_cache().list_objects()
+            all_items, cached_revision = self.get_cache().list_objects()
+            items = list(filter(scope.matches, all_items))
             # This cache hears only of ConfigMaps, so it may be up to date at a lower revision.
             if cached_revision >= revision or items == stored_items or time.monotonic() >= deadline:
                 return items, max(revision, cached_revision)
             time.sleep(_RETRY_INTERVAL)
 
-    def _wait_for_revision(self, min_revision: int) -> tuple[list[Document], int]:
+    def _wait_for_revision(self, scope: ConfigMapQuery, min_revision: int) -> tuple[list[Document], int]:
         """Read from etcd until it has reached ``min_revision``. Return the ConfigMaps and their revision."""
         deadline = time.monotonic() + REVISION_WAIT_TIMEOUT
         while True:
-            items, revision = self._read_from_etcd()
+            items, revision = self._read_from_etcd(scope)
             if revision >= min_revision:
                 return items, revision
             if time.monotonic() >= deadline:
@@ -127,15 +131,15 @@ class WatchManager:
                 raise LabApiError(HTTPStatus.GATEWAY_TIMEOUT, "Timeout", text, details)
             time.sleep(_RETRY_INTERVAL)
 
-    def _read_from_etcd(self, key: bytes = b"") -> tuple[list[Document], int]:
-        """Return the ConfigMap at ``key``, or else all, and the revision. Any healthy member may answer."""
+    def _read_from_etcd(self, scope: ConfigMapQuery) -> tuple[list[Document], int]:
+        """Return the ConfigMaps in ``scope``, and the revision. Any healthy member may answer."""
         monitor = self._objects.monitor
         monitor.wait_for_quorum(REVISION_WAIT_TIMEOUT)
         error: OSError | str = "request timed out"
         for node in self._objects.layout.nodes:
             if monitor.is_healthy(node.name):
                 try:
-                    items, revision = configmaps.fetch_configmaps(monitor, node, key)
+                    items, revision = configmaps.fetch_configmaps(monitor, node, scope)
                     return list(items.values()), revision
                 except OSError as exc:
                     error = exc

@@ -139,10 +139,11 @@ def test_writes_to_etcd_appear_as_watch_events(lab: Lab, api: ApiConnection, etc
     assert LabClient(lab).request("DELETE", "/api/v1/namespaces/store/configmaps/two")[0] == 405
 
 
-def test_list_in_pages_has_every_key_at_the_first_revision(etcd: EtcdWriter, monkeypatch) -> None:
+def test_list_in_pages_has_its_namespace_at_the_first_revision(etcd: EtcdWriter, monkeypatch) -> None:
     monkeypatch.setattr(configmaps, "PAGE_KEYS", 2)
     keys = [f"{KEY_PREFIX}/paged/{name}" for name in ("a", "aa", "ab", "b", "c")]
-    written_at = max(map(etcd.put, keys))
+    neighbors = [f"{KEY_PREFIX}/{namespace}/a" for namespace in ("page", "paged-too", "paged0")]
+    written_at = max(map(etcd.put, keys + neighbors))
 
     def post(name, path, body):
         response = etcd.post(path, body)
@@ -150,8 +151,9 @@ def test_list_in_pages_has_every_key_at_the_first_revision(etcd: EtcdWriter, mon
         etcd.put(f"{KEY_PREFIX}/paged/late")
         return response
 
-    found, revision = configmaps.fetch_configmaps(SimpleNamespace(post=post), SimpleNamespace(name=NODE))
-    assert [key.decode() for key in found if b"/paged/" in key] == keys and revision == written_at
+    monitor, node = SimpleNamespace(post=post), SimpleNamespace(name=NODE)
+    found, revision = configmaps.fetch_configmaps(monitor, node, configmaps.ConfigMapQuery("paged", ""))
+    assert [key.decode() for key in found] == keys and revision == written_at
 
 
 def test_watch_delivers_matching_events_and_ends_at_its_timeout(

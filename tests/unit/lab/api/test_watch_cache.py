@@ -168,7 +168,7 @@ class FakeMemberMonitor:
     def is_healthy(self, name: str) -> bool:
         return name != self.frozen
 
-    def fetch_configmaps(self, monitor: Any, node: Any) -> Any:
+    def fetch_configmaps(self, monitor: Any, node: Any, query: Any) -> Any:
         self.list_count += 1
         return {}, 10 * self.list_count
 
