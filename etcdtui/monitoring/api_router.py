@@ -7,6 +7,7 @@ A host must have the cluster ID that the API or etcd reported. Before the first 
 API must also be the api. name in the user's kubeconfig, if there is one.
 """
 
+import copy
 import logging
 import threading
 from collections.abc import Callable, Mapping
@@ -150,26 +151,32 @@ class ApiRouter:
 
         def send_in_time(api: BaseApiClient) -> T:
             if not dry_run and isinstance(api, HostApiClient) and self._monotonic() > deadline:
-                raise WritePostponed(f"It took a while to reach the API {api.server}. Nothing was written.")
+                raise WritePostponed(f"It took a while to reach the API {api.server}.")
             return send(api)
 
         # A login whose read failed behind the load balancer may still work, and be refused this write.
         # If it loses a write too, the load balancer may accept connections that lead nowhere.
         has_connected = isinstance(self._login_error, RequestTimedOut | ServerError | ListExpired)
-        return self._call(request, send_in_time, retry_login=has_connected and not self._has_login_lost_write)
+        retry_login = has_connected and not self._has_login_lost_write
+        try:
+            return self._call(request, send_in_time, retry_login=retry_login)
+        except EtcdTuiError as error:
+            if not is_route_failure(error) and not isinstance(error, ApiBusy | WritePostponed):
+                raise
+            write_error = copy.copy(error)  # the login's error is also reported for other requests
+            write_error.message = f"{error.message} Nothing was written."
+            raise write_error from error
 
     def _call[T](
         self, request: Request, send: Callable[[BaseApiClient], T], *, retry_login: bool = False
     ) -> T:
-        login_error = None
         if self._login is not None and (retry_login or not self.is_using_hosts):
             try:
                 return self._call_login(self._login, request, send)
             except EtcdTuiError as error:
                 if not self.can_stand_in(error):
                     raise
-                login_error = error
-        return self.call_hosts(send, login_error)
+        return self.call_hosts(send)
 
     # the login
 
@@ -294,13 +301,10 @@ class ApiRouter:
 
         return self.call_hosts(try_host)
 
-    def call_hosts[T](self, send: Callable[[HostApiClient], T], login_error: EtcdTuiError | None = None) -> T:
-        """Send a request through the first host whose API server takes it.
-
-        ``login_error`` is this request's own, because a poll may have replaced the login's last error since.
-        """
+    def call_hosts[T](self, send: Callable[[HostApiClient], T]) -> T:
+        """Send a request through the first host whose API server takes it."""
         errors: list[EtcdTuiError] = []
-        view, login_error = self._get_view(), login_error or self._login_error
+        view, login_error = self._get_view(), self._login_error
         if self._is_paused_without_quorum(view):
             errors.append(Unreachable("The API cannot answer while etcd has no quorum."))
         answering_host = ""

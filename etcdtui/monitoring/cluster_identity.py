@@ -107,11 +107,7 @@ class ClusterIdentity:
 
     def check_login_before_write(self, api: BaseApiClient) -> None:
         """Like ``check_login``, but always ask, because a tunnel can be redirected unnoticed."""
-        try:
-            self._ask_login(api, TIMEOUTS_FOR_WRITE)
-        except EtcdTuiError as error:
-            error.message = f"{error.message} Nothing was written."
-            raise
+        self._ask_login(api, TIMEOUTS_FOR_WRITE)
         self.require_match()
 
     def check_login_facts(self, server: str, facts: PlatformFacts) -> None:

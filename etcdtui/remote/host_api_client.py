@@ -161,14 +161,14 @@ class HostApiClient(BaseApiClient):
                 argv, timeout=seconds + COMMAND_MARGIN_SECONDS, stdin=json.dumps(body).encode()
             )
         except _ERRORS_BEFORE_COMMAND as error:
-            raise self._make_outage_error(f"{error.message} Nothing was written.", error.hint) from error
+            raise self._make_outage_error(error.message, error.hint) from error
         except EtcdTuiError as error:
             reason = f"its answer was lost ({error.message.rstrip('.')})"
             raise api_errors.make_unconfirmed_write_error(self.server, request, reason) from error
         if answers := host_oc.parse_answers(result.stdout, marker):
             return self._require_success(request, answers[0])
         if result.status == host_oc.NOT_STARTED_EXIT_CODE:
-            raise self._make_outage_error(f"{result.reason}. Nothing was written.")
+            raise self._make_outage_error(f"{result.reason}.")
         raise api_errors.make_unconfirmed_write_error(self.server, request, f"oc failed ({result.reason})")
 
     def _require_success(self, request: ApiRequest, answer: OcAnswer) -> bytes:
@@ -184,16 +184,15 @@ class HostApiClient(BaseApiClient):
 
     def _make_connection_error(self, request: ApiRequest, answer: OcAnswer) -> EtcdTuiError:
         reason = sanitize(answer.errors.rpartition("\n")[2], 200).rstrip(".") or f"exit code {answer.status}"
-        write_note = " Nothing was written." if request.is_write else ""
         fault = host_oc.classify_connection_fault(answer.errors)
         if fault is ConnectionFault.REFUSED:
             return ConnectionRefused(
-                f"The API {self.server} refuses the connection: nothing is listening there.{write_note}",
+                f"The API {self.server} refuses the connection: nothing is listening there.",
                 "Is the API server up?",
             )
         if fault is ConnectionFault.TLS:
             return TlsFailed(
-                f"The TLS handshake with the API {self.server} failed: {reason}.{write_note}",
+                f"The TLS handshake with the API {self.server} failed: {reason}.",
                 Advice("See", format_help_command("api-down")),
             )
         if request.is_write:

@@ -123,10 +123,8 @@ def make_status_error(
         refuser = _MISSING_PERMISSION_PATTERN.search(reason) or _ADMISSION_PATTERN.search(reason)
         reason = refuser[0] if refuser else _parse_status_reason(body) or "no reason given"
     if status == 401:
-        write_note = " Nothing was written." if request.is_write else ""
         return AuthFailed(
-            f"The API {server} does not accept the credentials of {credentials_source}: "
-            f"{reason}.{write_note}",
+            f"The API {server} does not accept the credentials of {credentials_source}: {reason}.",
             Advice("Log in again:", ShellCommand("oc login")),
         )
     if status == 403:
@@ -147,9 +145,7 @@ def make_status_error(
             "Another client changed it in the meantime. Check it again before you retry.",
         )
     if status == 429:
-        return ApiBusy(
-            f"The API {server} is too busy to {request.description}: {reason}. Nothing was written."
-        )
+        return ApiBusy(f"The API {server} is too busy to {request.description}: {reason}.")
     if status >= 500 and (webhook := _FAILED_WEBHOOK_PATTERN.search(parse_status_message(body))):
         return WebhookFailed(
             f"The API {server} did not {request.description}: {reason}.",

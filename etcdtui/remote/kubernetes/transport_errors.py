@@ -29,9 +29,8 @@ def make_transport_error(
     error = _convert_transport_error(server, request, exc)
     if proxy and proxies.is_proxy_failure(exc):
         cause = find_root_cause(exc)
-        write_note = " Nothing was written." if request.is_write else ""
         return type(error)(
-            f"The API {server} cannot be reached through the proxy: {_describe_error(cause)}.{write_note}",
+            f"The API {server} cannot be reached through the proxy: {_describe_error(cause)}.",
             proxies.suggest_proxy_remedy(proxy, cause, "certificate-authority-data of the kubeconfig"),
         )
     if proxy:
@@ -44,15 +43,14 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
     subject = f"The API {server}"
     cause = find_root_cause(exc)
     write_was_sent = request.is_write and not _is_connect_failure(exc, cause)
-    write_note = " Nothing was written." if request.is_write else ""
     connect_timeout, response_timeout = request.timeout
     if isinstance(exc, urllib3.exceptions.NameResolutionError):
         return NameNotResolved(
-            f"{subject} has a host name that does not resolve.{write_note}", "Check the kubeconfig and DNS."
+            f"{subject} has a host name that does not resolve.", "Check the kubeconfig and DNS."
         )
     if isinstance(cause, ConnectionRefusedError):
         return ConnectionRefused(
-            f"{subject} refuses the connection: nothing is listening there.{write_note}",
+            f"{subject} refuses the connection: nothing is listening there.",
             "Is the API server up?",
         )
     # In urllib3, NewConnectionError is a subclass of ConnectTimeoutError although it is not a timeout.
@@ -60,7 +58,7 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
         exc, urllib3.exceptions.NewConnectionError
     ):
         return TimedOut(
-            f"{subject} does not answer: no connection within {connect_timeout:g} s.{write_note}",
+            f"{subject} does not answer: no connection within {connect_timeout:g} s.",
             "The host may be down, or a firewall may be dropping the packets.",
         )
     if isinstance(exc, urllib3.exceptions.ReadTimeoutError):
@@ -74,7 +72,7 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
         )
     if isinstance(cause, ssl.SSLEOFError | ssl.SSLZeroReturnError) and not write_was_sent:
         return ConnectionRefused(
-            f"{subject} closes the connection without an answer.{write_note}",
+            f"{subject} closes the connection without an answer.",
             "A load balancer does that while no API server is ready.",
         )
     # The Kubernetes library wraps TLS errors in ApiException.
@@ -91,12 +89,12 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
                 ca_hint="Check that certificate-authority-data in the kubeconfig belongs to this cluster.",
                 name_setting="tls-server-name in the kubeconfig",
             )
-        return TlsFailed(f"The TLS handshake with the API {server} failed: {reason}.{write_note}", hint)
+        return TlsFailed(f"The TLS handshake with the API {server} failed: {reason}.", hint)
     if write_was_sent:
         return make_unconfirmed_write_error(
             server, request, f"the connection broke: {_describe_error(cause)}"
         )
-    return Unreachable(f"{subject} cannot be reached: {_describe_error(cause)}.{write_note}")
+    return Unreachable(f"{subject} cannot be reached: {_describe_error(cause)}.")
 
 
 def _is_connect_failure(exc: Exception, cause: BaseException) -> bool:

@@ -88,20 +88,50 @@ def test_host_does_not_stand_in_for_a_login_that_the_api_limits(error):
         make_router(error).get_list("/api/v1/nodes")
 
 
-@pytest.mark.parametrize("poll_error", [None, Unreachable("A read has failed.")], ids=repr)
-def test_failed_write_reports_its_own_error_although_a_poll_ends_meanwhile(monkeypatch, poll_error):
+def raising(error):
     def fail(*_, **__):
-        raise Unreachable("The host's API is down.")
+        raise error
 
+    return fail
+
+
+@pytest.mark.parametrize("poll_error", [None, Unreachable("A read has failed.")], ids=repr)
+def test_failed_write_says_that_nothing_was_written_although_a_poll_ends_meanwhile(monkeypatch, poll_error):
     def end_poll(error):
         router.record_login_result(poll_error)
         return True
 
-    router = make_router(Unreachable("Nothing was written."))
-    monkeypatch.setattr(FakeHostApi, "require_ready", fail)
+    router = make_router(Unreachable("The API is down."))
+    monkeypatch.setattr(FakeHostApi, "require_ready", raising(Unreachable("The host's API is down.")))
     monkeypatch.setattr(router, "can_stand_in", end_poll)
     with pytest.raises(Unreachable, match="Nothing was written"):
         router.patch("/x", {})
+
+
+@pytest.mark.parametrize("login_error", [TimedOut("Silent.", "A hint."), AuthFailed("401.")], ids=repr)
+@pytest.mark.parametrize("failing_call", ["require_ready", "patch"])
+def test_write_that_no_host_takes_says_once_that_nothing_was_written(monkeypatch, login_error, failing_call):
+    router = make_router(login_error)
+    host_error = TimedOut("Silent.", "A hint.")
+    monkeypatch.setattr(FakeHostApi, failing_call, raising(host_error))
+    monkeypatch.setattr(FakeHostApi, "get_list", raising(host_error))
+    for _ in range(2):
+        with pytest.raises(TimedOut) as caught:
+            router.patch("/x", {})
+        assert (caught.value.message, caught.value.hint) == ("Silent. Nothing was written.", "A hint.")
+    with pytest.raises(TimedOut) as caught:
+        router.get_list("/api/v1/nodes")
+    assert caught.value.message == "Silent."
+
+
+@pytest.mark.parametrize(
+    ("error", "is_sure"), [(ApiBusy("429."), True), (WriteUnconfirmed("Lost."), False)], ids=repr
+)
+def test_write_that_was_sent_is_said_to_have_no_effect_only_if_that_is_sure(monkeypatch, error, is_sure):
+    monkeypatch.setattr(FakeHostApi, "patch", raising(error))
+    with pytest.raises(type(error)) as caught:
+        make_router(TimedOut("Silent.")).patch("/x", {})
+    assert ("Nothing was written" in caught.value.message) is is_sure
 
 
 def test_host_does_not_stand_in_for_a_kubeconfig_that_began_to_impersonate_after_the_start():

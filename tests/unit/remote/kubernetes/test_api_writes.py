@@ -22,6 +22,7 @@ from etcdtui.errors import (
 )
 from etcdtui.monitoring.command_log import CommandLog
 from etcdtui.openshift import oc_command
+from etcdtui.remote.kubernetes.api_errors import ApiBusy
 from tests.support.http_servers import QuietHandler, find_closed_address, load_client, serve
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
@@ -122,11 +123,7 @@ def test_dry_run_patch_is_marked_in_the_query_and_the_command_log(api, server, l
 @pytest.mark.parametrize(
     ("answer", "error", "expected"),
     [
-        (
-            make_status_response(401, "Unauthorized"),
-            AuthFailed,
-            "does not accept the credentials.*Nothing was written",
-        ),
+        (make_status_response(401, "Unauthorized"), AuthFailed, "does not accept the credentials"),
         (make_status_response(404, "no such"), NotFound, "has no etcd/cluster: no such"),
         (make_status_response(409, "modified", "Conflict"), Conflict, "did not patch etcd/cluster.*modified"),
         (make_status_response(409, "is there", "AlreadyExists"), AlreadyExists, "is there"),
@@ -136,7 +133,7 @@ def test_dry_run_patch_is_marked_in_the_query_and_the_command_log(api, server, l
             'refuses to patch etcd/cluster: spec.x: .*"7"',
         ),
         (make_status_response(400, "bad"), InvalidObject, "bad"),
-        (make_status_response(429, "slow down"), Unreachable, "too busy.*Nothing was written"),
+        (make_status_response(429, "slow down"), ApiBusy, "too busy"),
         (
             make_status_response(500, "etcdserver: request timed out"),
             WriteUnconfirmed,
@@ -202,9 +199,9 @@ def test_write_is_unconfirmed_when_the_response_is_lost(api, server, behavior):
     assert len(poll_until(lambda: server.requests)) == 1
 
 
-def test_refused_connection_reports_that_nothing_was_written(tmp_path, log):
+def test_refused_connection_is_not_an_unconfirmed_write(tmp_path, log):
     api = load_client(tmp_path, f"http://{find_closed_address()}", log=log)
-    with pytest.raises(ConnectionRefused, match="Nothing was written"):
+    with pytest.raises(ConnectionRefused, match="nothing is listening"):
         api.patch(ETCD_PATH, DISABLE_GUARD_PATCH)
     api.close()
 
