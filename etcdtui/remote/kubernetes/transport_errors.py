@@ -21,6 +21,9 @@ from etcdtui.network.root_cause import find_root_cause
 from etcdtui.network.trust import suggest_certificate_remedy
 from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_unconfirmed_write_error
 
+# OpenSSL's names for what can only fail before a request is read. Other alerts may come after it.
+_HANDSHAKE_FAILURE_PATTERN = re.compile(r"CERTIFICATE|UNKNOWN_CA|HANDSHAKE|PROTOCOL_VERSION|PEM|MISMATCH\]")
+
 
 def make_transport_error(
     server: str, request: ApiRequest, exc: Exception, proxy: proxies.Proxy | None = None
@@ -76,11 +79,11 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
             "A load balancer does that while no API server is ready.",
         )
     # The Kubernetes library wraps TLS errors in ApiException.
-    if isinstance(exc, client.ApiException) or "CERTIFICATE" in str(exc) or "SSL" in str(exc):
+    if isinstance(exc, client.ApiException) or isinstance(cause, ssl.SSLError):
         reason = _describe_error(getattr(exc, "reason", None) or exc)
         if write_was_sent:
             return make_unconfirmed_write_error(server, request, f"the connection broke: {reason}")
-        is_client_problem = "PEM" in str(exc) or "MISMATCH]" in str(exc) or "alert" in str(exc)
+        is_client_problem = any(marker in str(cause) for marker in ("PEM", "MISMATCH]", "_ALERT_"))
         if is_client_problem:
             hint = "Check the client certificate and key in the kubeconfig."
         else:
@@ -110,8 +113,7 @@ def _is_connect_failure(exc: Exception, cause: BaseException) -> bool:
         or isinstance(cause, ConnectionRefusedError)
     ):
         return True
-    # These appear in errors of the TLS handshake.
-    return any(marker in str(exc) for marker in ("CERTIFICATE", "alert", "PEM", "MISMATCH]"))
+    return isinstance(cause, ssl.SSLError) and bool(_HANDSHAKE_FAILURE_PATTERN.search(str(cause)))
 
 
 def _describe_error(exc: object) -> str:

@@ -1,10 +1,13 @@
 """Writes through the Kubernetes API: the requests that are sent, the command log, and failures."""
 
 import json
+import ssl
+from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
+import urllib3
 
 from etcdtui.errors import (
     AlreadyExists,
@@ -16,13 +19,15 @@ from etcdtui.errors import (
     InvalidObject,
     NotAllowed,
     NotFound,
+    TlsFailed,
     UnexpectedOutput,
     Unreachable,
     WriteUnconfirmed,
 )
 from etcdtui.monitoring.command_log import CommandLog
 from etcdtui.openshift import oc_command
-from etcdtui.remote.kubernetes.api_errors import ApiBusy
+from etcdtui.remote.kubernetes.api_errors import ApiBusy, ApiRequest
+from etcdtui.remote.kubernetes.transport_errors import make_transport_error
 from tests.support.http_servers import QuietHandler, find_closed_address, load_client, serve
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
@@ -197,6 +202,37 @@ def test_write_is_unconfirmed_when_the_response_is_lost(api, server, behavior):
             timeout=(WAIT_TIMEOUT, 0.1 if behavior == "hang" else WAIT_TIMEOUT),
         )
     assert len(poll_until(lambda: server.requests)) == 1
+
+
+def test_lost_response_is_not_mistaken_for_an_earlier_refusal_that_is_being_handled(api, server, tmp_path):
+    server.behavior = "break"
+    with closing(load_client(tmp_path, f"http://{find_closed_address()}")) as closed_api:
+        try:
+            closed_api.get(ETCD_PATH)
+        except ConnectionRefused:
+            with pytest.raises(WriteUnconfirmed):
+                api.patch(ETCD_PATH, DISABLE_GUARD_PATCH)
+    assert len(server.requests) == 1
+
+
+@pytest.mark.parametrize(
+    ("cause", "expected"),
+    [
+        (TimeoutError("timed out"), WriteUnconfirmed),
+        (ssl.SSLError(1, "[SSL: SSLV3_ALERT_BAD_RECORD_MAC] ssl/tls alert bad record mac"), WriteUnconfirmed),
+        (ssl.SSLError(1, "[SSL: TLSV1_ALERT_UNKNOWN_CA] tlsv1 alert unknown ca"), TlsFailed),
+        (ssl.SSLError(1, "[SSL: SSLV3_ALERT_BAD_CERTIFICATE] ssl/tls alert bad certificate"), TlsFailed),
+    ],
+    ids=repr,
+)
+def test_only_a_failed_handshake_shows_that_a_write_was_not_sent(cause, expected):
+    pool = urllib3.HTTPSConnectionPool("api.alerting.example.com")
+    if isinstance(cause, TimeoutError):
+        exc = urllib3.exceptions.ReadTimeoutError(pool, ETCD_PATH, "Read timed out.")
+    else:
+        exc = urllib3.exceptions.SSLError(cause)
+    exc.__cause__ = cause
+    assert type(make_transport_error(pool.host, ApiRequest("patch", ETCD_PATH, (1, 1)), exc)) is expected
 
 
 def test_refused_connection_is_not_an_unconfirmed_write(tmp_path, log):
