@@ -291,7 +291,7 @@ def _send_with_reconnect(request: ApiRequest, send: Callable[[], Any]) -> Any:
         # urllib3 passes the underlying error as the last argument.
         if request.is_write or not isinstance(exc.args[-1], ConnectionError):
             raise
-        return send()
+    return send()  # outside the handler, or the reset would be the root cause of this attempt's error
 
 
 def _choose_accept_header(method: str, path: str) -> str:

@@ -22,7 +22,10 @@ from etcdtui.network.trust import suggest_certificate_remedy
 from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_unconfirmed_write_error
 
 # OpenSSL's names for what can only fail before a request is read. Other alerts may come after it.
-_HANDSHAKE_FAILURE_PATTERN = re.compile(r"CERTIFICATE|UNKNOWN_CA|HANDSHAKE|PROTOCOL_VERSION|PEM|MISMATCH\]")
+_HANDSHAKE_FAILURE_PATTERN = re.compile(
+    r"CERTIFICATE|UNKNOWN_CA|HANDSHAKE|PROTOCOL_VERSION|PEM|MISMATCH\]"
+    r"|ALERT_(DECRYPT_ERROR|ACCESS_DENIED|INSUFFICIENT_SECURITY)"
+)
 
 
 def make_transport_error(

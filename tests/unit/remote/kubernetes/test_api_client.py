@@ -329,6 +329,17 @@ def test_handshake_that_is_closed_is_an_outage_and_one_answered_without_tls_is_a
         connect(other.address).get("/x", timeout=(WAIT_TIMEOUT, WAIT_TIMEOUT))
 
 
+def test_retry_after_a_reset_reports_its_own_error(api, server, monkeypatch):
+    def refuse(*_, **__):
+        raise ConnectionRefusedError
+
+    api.get("/x")
+    server.resets_reused_connections = True
+    monkeypatch.setattr("urllib3.util.connection.create_connection", refuse)
+    with pytest.raises(ConnectionRefused):
+        api.get("/x")
+
+
 def test_closed_client_sends_no_requests(api, server):
     api.close()
     api.close()

@@ -221,6 +221,7 @@ def test_lost_response_is_not_mistaken_for_an_earlier_refusal_that_is_being_hand
         (TimeoutError("timed out"), WriteUnconfirmed),
         (ssl.SSLError(1, "[SSL: SSLV3_ALERT_BAD_RECORD_MAC] ssl/tls alert bad record mac"), WriteUnconfirmed),
         (ssl.SSLError(1, "[SSL: TLSV1_ALERT_UNKNOWN_CA] tlsv1 alert unknown ca"), TlsFailed),
+        (ssl.SSLError(1, "[SSL: TLSV1_ALERT_DECRYPT_ERROR] tlsv1 alert decrypt error"), TlsFailed),
         (ssl.SSLError(1, "[SSL: SSLV3_ALERT_BAD_CERTIFICATE] ssl/tls alert bad certificate"), TlsFailed),
     ],
     ids=repr,
