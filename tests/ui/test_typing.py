@@ -90,7 +90,7 @@ async def test_continued_typing_does_not_start_a_plan_that_just_appeared() -> No
 async def test_late_keys_are_dropped_with_everything_up_to_the_next_pause() -> None:
     async with drive_app() as driver:
         send_key_burst(driver.app, ":")
-        CLOCK.now += 1.1 * MAX_WAIT_SECONDS
+        CLOCK.now += MAX_WAIT_SECONDS
         for key in "backq":  # without the colon, these would open a plan and quit
             await handle_messages()
             CLOCK.now += 0.8 * TYPING_PAUSE_SECONDS
@@ -120,7 +120,7 @@ async def test_late_text_reaches_its_field_but_a_late_enter_does_not() -> None:
         send_key_burst(driver.app, "back")
         driver.app.post_message(events.Paste("up"))
         send_key_burst(driver.app, "\r")
-        CLOCK.now += 1.1 * MAX_WAIT_SECONDS
+        CLOCK.now += MAX_WAIT_SECONDS
         await driver.settle()
         assert driver.app.focused.value == "backup" and DROPPED in driver.words
 

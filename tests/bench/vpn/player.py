@@ -37,7 +37,7 @@ def run_job(cluster, operations, job):
     plan, events = operations.plan(REQUEST_BY_JOB[job](operations)), SimpleQueue()
     emit("plan", "done", summary=plan.summary)
     handle = operations.run(plan, events.put)
-    # A restore goes without what it only offers.
+    # Only a restore declines its optional steps.
     choices = (UserChoice.NO, UserChoice.PROCEED, UserChoice.WAIT)[job != "restore" :]
     while not isinstance(event := events.get(), Finished):
         if isinstance(event, Progress) and event.total and 2 * (event.measured_bytes or 0) > event.total:

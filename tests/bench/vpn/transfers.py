@@ -80,11 +80,9 @@ def measure_large_database(directory: Path, quick: bool) -> Iterator[Result]:
         with SlowLink() as link:
             restore = _restore(lab, directory, link)
         yield _report_memory("restore", restore)
-        # The restore ends with a new backup, which is copied off the cluster like any other.
-        size = (restore.measure("bytes") - restore.measure("bytes", DOWNLOAD)) / MB
-        raw = [_describe_step("in all", restore, "job"), _describe_step("the new backup", restore, DOWNLOAD)]
-        name = "a large restore over the VPN, without copying its new backup"
-        yield Result(name, f"{size:.1f} MB", "≤ 20 MB", size <= 20, raw)
+        size = restore.measure("bytes") / MB
+        raw = [_describe_step("of that, the download of its new backup", restore, DOWNLOAD)]
+        yield Result("a large restore over the VPN", f"{size:.1f} MB", "≤ 20 MB", size <= 20, raw)
 
 
 def _report_memory(name: str, record: JobRecord) -> Result:
